@@ -1,8 +1,10 @@
-// The ring assigns partitions (fixed ranges of key hashes) to owners. It is computed from the member list alone and
-// ignores liveness, so all peers with the same epoch agree without communicating. Pure, apart from a cache by epoch.
-// The method is consistent hashing with virtual nodes (Karger and others 1997) on fixed partitions, spread over zones.
-// An *epoch* is a hash of the member list, and *tokens* are a member's positions on the ring. If some members are often
-// off, each partition gets an *anchor*: a first owner among the *voters*, which are the members that stay on.
+// The ring assigns partitions (fixed ranges of key hashes) to owners. The method is consistent hashing with virtual
+// nodes (Karger and others 1997) on fixed partitions, spread over zones. A member's *tokens* are its positions.
+//
+// The ring is computed from the member list alone and ignores liveness. So all peers with the same *epoch*, a hash of
+// that list, agree without communicating. Pure, apart from a cache by epoch.
+//
+// Some members may be often off. Each partition then gets an *anchor*: a first owner that stays on.
 import { Lru } from '../../base/lru.ts'
 import { limits, partitionCount } from '../../core/limits.ts'
 import { epochOf, type RingMember, type View, votersOf } from '../../core/member.ts'
@@ -57,7 +59,7 @@ export function ringOf(view: View): Ring {
 export class Ring {
   readonly #peers: readonly PeerId[]
   readonly #tokenOrder: TokenOrder
-  /** By partition, the index of the always-on member that is its first owner. Undefined if all owners are voters. */
+  /** By partition, the index of the always-on member that is its first owner. Undefined if all members stay on. */
   readonly #anchors: Uint16Array | undefined
   /** The first `#width` owners of every partition, as indices into `#peers`. Widened on demand. */
   #rows: Uint16Array = new Uint16Array()
@@ -75,13 +77,7 @@ export class Ring {
       holders.map(tokensOf),
     )
 
-    const voters = votersOf(holders)
-    if (voters.length === holders.length) return
-
-    // The anchors come from a second ring, which has only the voters, all in one zone.
-    const indices = voters.map((member) => holders.indexOf(member))
-    const voterOrder = orderTokens(new Uint16Array(voters.length), voters.map(tokensOf))
-    this.#anchors = ownerRows(voterOrder, 1).map((at) => indices[at]!)
+    this.#anchors = anchorsOf(holders)
   }
 
   /** The owners of a partition, primary first: n distinct members, or all members with capacity if there are fewer. */
@@ -120,11 +116,28 @@ export class Ring {
     this.#width = Math.min(2 ** Math.ceil(Math.log2(count)), this.#peers.length)
     this.#rows = ownerRows(this.#tokenOrder, this.#width)
 
+    // Make each anchor the first owner of its partition, and keep the owners spread evenly over the zones.
     for (const [partition, anchor] of this.#anchors?.entries() ?? []) {
       const from = partition * this.#width
-      putFirst(this.#rows.subarray(from, from + this.#width), anchor, this.#tokenOrder.zones)
+      const ownersOfPartition = this.#rows.subarray(from, from + this.#width)
+      putFirst(ownersOfPartition, anchor, this.#tokenOrder.zones)
     }
   }
+}
+
+/** For each partition, the index in `holders` of its anchor. Undefined if all holders stay on, so none is needed. */
+function anchorsOf(holders: readonly RingMember[]): Uint16Array | undefined {
+  const alwaysOn = votersOf(holders)
+  if (alwaysOn.length === holders.length) return undefined
+
+  // The anchors are the first owners on a second ring, which has only the members that stay on, all in one zone.
+  const allInZoneZero = new Uint16Array(alwaysOn.length)
+  const secondRing = orderTokens(allInZoneZero, alwaysOn.map(tokensOf))
+  const firstOwners = ownerRows(secondRing, 1)
+
+  // `firstOwners` has indices into `alwaysOn`, so convert them.
+  const indicesInHolders = alwaysOn.map((member) => holders.indexOf(member))
+  return firstOwners.map((index) => indicesInHolders[index]!)
 }
 
 /** The partitions whose n owners differ between two views, in order. */

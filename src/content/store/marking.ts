@@ -19,7 +19,8 @@ import type { Aliases } from './aliases.ts'
 import type { Catalog } from './catalog.ts'
 import type { Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
-import { FingerprintSet, FlagMap, type Hash } from './marks.ts'
+import { FingerprintSet, type Hash } from './marks.ts'
+import { flagsOf, WalkedNodes } from './walked-nodes.ts'
 
 export interface MarkingDeps {
   catalog: Catalog
@@ -28,27 +29,12 @@ export interface MarkingDeps {
   aliases?: Pick<Aliases, 'get'>
 }
 
-/**
- * Flags for the ways in which a node has been walked. A walk also sets the flags of the walks that it makes
- * unnecessary: a full walk covers a metadata walk, and a held walk covers one that is not held.
- */
-const walkFlags = { metadata: 1, full: 2, heldMetadata: 4, heldFull: 8 }
-
-function flagsOf({ isFull, isHeld }: { isFull: boolean; isHeld: boolean }): number {
-  let flags = walkFlags.metadata
-  if (isFull) flags |= walkFlags.full
-  if (isHeld) flags |= walkFlags.heldMetadata
-  if (isFull && isHeld) flags |= walkFlags.heldFull
-  return flags
-}
-
 export class Marking {
   readonly #deps: MarkingDeps
   readonly #options: Abortable & Reporting
   readonly #held: FingerprintSet
   readonly #notHeld: FingerprintSet
-  /** The nodes already walked. This map is exact, because skipping a node by mistake would drop its children. */
-  readonly #walkedNodes: FlagMap
+  readonly #walkedNodes: WalkedNodes
   #steps = 0
   /**
    * Blocks first stored in this generation or earlier must be kept, because they may be descendants of a lost node. -1
@@ -63,7 +49,7 @@ export class Marking {
     this.#options = options
     this.#held = new FingerprintSet(hash)
     this.#notHeld = new FingerprintSet(hash)
-    this.#walkedNodes = new FlagMap(hash)
+    this.#walkedNodes = new WalkedNodes(hash)
   }
 
   isHeld(key: Uint8Array): boolean {
@@ -80,14 +66,7 @@ export class Marking {
 
     if (isLeaf) return this.isHeld(key) ? 'held' : 'kept'
 
-    const flags = this.#walkFlagsOf(key)
-    if (flags & walkFlags.heldFull) return 'held'
-    return flags & walkFlags.full ? 'kept' : undefined
-  }
-
-  #walkFlagsOf(key: Uint8Array): number {
-    // `set` adds flags and returns the earlier ones, so adding none reads them.
-    return this.#walkedNodes.set(key, 0)
+    return this.#walkedNodes.fullWalkOf(key)
   }
 
   /** Marks what a root keeps. Returns false if a pin lacks a block, or a named root has lost a node. */
@@ -101,12 +80,16 @@ export class Marking {
       this.#steps++
       if (this.#steps % storeLimits.collectBatchBlocks === 0) await this.#pause()
 
-      const isReplacedByPlaintext = this.#followAlias(cid, toVisit)
-      if (isReplacedByPlaintext) continue
+      // An encrypted block can be recreated from its plaintext (aliases.ts). Keep that instead, if the store has it.
+      const plaintext = this.#deps.aliases?.get(cid)?.hidden
+      if (plaintext) {
+        toVisit.push(plaintext)
+        if (this.#hasOwnBytes(plaintext)) continue
+      }
 
       const key = cid.multihash.bytes
       const isLeaf = cid.code === codecs.raw || !root.recursive
-      if (!isLeaf && !this.#beginWalk(key, flags)) continue
+      if (!isLeaf && !this.#walkedNodes.begin(key, flags)) continue
 
       // Marked even if absent: it may be restored before the sweep.
       this.#markKey(key, isHeld)
@@ -123,12 +106,6 @@ export class Marking {
     return isComplete
   }
 
-  /** Records a walk of a node. Returns false if earlier walks have covered all that this one would mark. */
-  #beginWalk(key: Uint8Array, flags: number): boolean {
-    const earlierFlags = this.#walkedNodes.set(key, flags)
-    return (earlierFlags & flags) !== flags
-  }
-
   #markKey(key: Uint8Array, isHeld: boolean): void {
     if (isHeld) this.#held.add(key)
     else if (!this.#held.has(key)) this.#notHeld.add(key)
@@ -139,16 +116,9 @@ export class Marking {
     return impliedBytes(cid) !== undefined || this.#deps.catalog.has(cid.multihash.bytes)
   }
 
-  /**
-   * If `cid` is an encrypted block whose plaintext this machine has (aliases.ts), queues the plaintext for marking.
-   * Returns true if that is in the store itself (not just in a user's file), so that the ciphertext need not be kept.
-   */
-  #followAlias(cid: CID, toVisit: CID[]): boolean {
-    const hidden = this.#deps.aliases?.get(cid)?.hidden
-    if (!hidden) return false
-
-    toVisit.push(hidden)
-    const entry = this.#deps.catalog.entry(hidden.multihash.bytes)
+  /** False if the store lacks the block, or only has a reference to its bytes in a user's file. */
+  #hasOwnBytes(cid: CID): boolean {
+    const entry = this.#deps.catalog.entry(cid.multihash.bytes)
     return entry !== undefined && entry.kind !== 'reference'
   }
 
@@ -192,7 +162,8 @@ export class Marking {
   #queueLinks(cid: CID, block: Block, root: Root, toVisit: CID[]): void {
     const { linksOf } = this.#deps
     const skipRaw = root.metadataOnly === true
-    // The plaintext of a private folder is stored under hidden CIDs. Its links are hidden with the node's secret.
+    // A private folder's plaintext is stored under *hidden* CIDs, which include a secret. The links in a node lack that
+    // secret, so it is copied from the node's own CID.
     const secret = secretIn(cid)
 
     for (const link of linksOf(block, { skipRaw })) {

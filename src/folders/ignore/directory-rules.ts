@@ -2,7 +2,8 @@
 // alike. Only these rules need an update when a directory is moved (moved-rules.ts).
 import type { Ignores } from './left-out.ts'
 import { matcherOf } from './patterns.ts'
-import { exampleOf, type SyncthingRule, syncthingMatcher } from './syncthing.ts'
+import { syncthingMatcher } from './syncthing.ts'
+import { exampleOf, type SyncthingRule } from './syncthing-patterns.ts'
 
 /**
  * One rule as a string, so that sets can compare rules. It is a line of one of potluck's ignore files, or

@@ -1,8 +1,8 @@
-// Carries a file's `extension`, the bytes of metadata that S3 stores with it, over to later edits. The metadata
-// describes the content, so it stays when another writer renames the file or changes its mode or time.
+// Keeps a file's S3 metadata when another writer renames the file or changes its mode or time. The metadata describes
+// the content, so it stays valid. It is stored in the field `extension`, which is unrelated to the suffix of a name.
 //
-// The folder's map has a *row* for each name, with an entry for each of its current (`live`) and earlier (`past`)
-// versions. A *dot* identifies the write that made an entry. A *tag* names a version by its row and dots (tags.ts).
+// A folder's map has a *row* for each name, with its current (`live`) and earlier (`past`) versions. An edit names the
+// version that it replaces by a *tag*. That has the name of the row, and the IDs of the version's writes (its *dots*).
 import type { Edit } from '../types.ts'
 import { isSameContent, keyOfDot } from './entries.ts'
 import type { Nodes } from './nodes.ts'
@@ -43,13 +43,16 @@ export async function withExtensions(
 }
 
 /** Undefined if the edit has no predecessor, does not write a file, or has an extension already. */
-function predecessorOf({ path, before: replacedTag, from: renamedFrom, now: newItem }: Edit): Predecessor | undefined {
+function predecessorOf(edit: Edit): Predecessor | undefined {
+  const { before: replacedTag, from: renamedFrom, now: newItem } = edit
   const tag = renamedFrom?.tag ?? replacedTag
-  if (tag === undefined || newItem?.type !== 'file' || (newItem as StoredItem).extension) return undefined
+  const needsExtension = newItem?.type === 'file' && !(newItem as StoredItem).extension
+  if (tag === undefined || !needsExtension) return undefined
 
-  // Take the name from the tag, because a conflict copy is shown under a name other than that of its row.
+  // The row is in the directory of the old path, but may have another name: a conflict copy of `a.txt` may be stored in
+  // the row `a.txt`, although the user sees it under a longer name. The tag has the name of the row.
+  const oldPath = renamedFrom?.path ?? edit.path
+  const directoryPrefix = oldPath.slice(0, oldPath.lastIndexOf('/') + 1)
   const { row: rowName, dots } = parseTag(tag)
-  const shownPath = renamedFrom?.path ?? path
-  const directoryPrefix = shownPath.slice(0, shownPath.lastIndexOf('/') + 1)
   return { rowPath: directoryPrefix + rowName, dots }
 }

@@ -12,21 +12,14 @@ import type { Clock } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Records } from '../../content/records/records.ts'
-import type { Found } from '../../content/records/types.ts'
 import { acceptPartial, type Concluded, Inconclusive, mapRead } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { isAuthorIn, levelIn } from '../../network/rights/state.ts'
-import {
-  decodeHead,
-  encodeHead,
-  FolderRecords,
-  type Head,
-  type HeadsOptions,
-  type RecordAccess,
-} from '../registry/records.ts'
+import { decodeHead, encodeHead, FolderRecords, type Head, type HeadsOptions } from '../registry/records.ts'
+import { sealedRecords } from './sealed-records.ts'
 
 export interface PrivateRecordsDeps {
   records: Records
@@ -74,23 +67,24 @@ export class PrivateRecords extends FolderRecords {
     if (ownHead && isRolledBack(self) && this.#isReaderOrAuthor(self)) await this.publishHead(id, ownHead, options)
 
     const heads = [...this.#newest.values()].filter(({ peer }) => this.#isReaderOrAuthor(peer))
+
     // If too few members answered, a head may be missing from the list without a rollback, so none is reported.
-    if (read instanceof Inconclusive) return mapRead(read, () => heads.map((head) => this.#authorized(head)))
+    if (read instanceof Inconclusive) return mapRead(read, () => heads.map((head) => this.#forMerging(head)))
 
     return heads.map((head) => {
       const needsReport = head.peer !== self && isRolledBack(head.peer)
-      return needsReport ? this.#reportRollback(head) : this.#authorized(head)
+      return needsReport ? this.#reportRollback(head) : this.#forMerging(head)
     })
   }
 
   #reportRollback(head: Head): Head {
     this.#deps.log.warn(`in a private folder, ${head.machine}: ${rollbackText}`)
-    return { ...this.#authorized(head), trouble: rollbackText }
+    return { ...this.#forMerging(head), trouble: rollbackText }
   }
 
   override onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
     const notify = (head: Head): void =>
-      listener(head.peer, this.#isReaderOrAuthor(head.peer) ? this.#authorized(head) : undefined)
+      listener(head.peer, this.#isReaderOrAuthor(head.peer) ? this.#forMerging(head) : undefined)
     const stops = [
       super.onHead(id, (_peer, head) => {
         if (!head || sequenceOf(head) < sequenceOf(this.#newest.get(head.peer))) return
@@ -129,6 +123,8 @@ export class PrivateRecords extends FolderRecords {
   override async removeHead(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
     const last = this.#newest.get(peer)
     if (!last || levelIn(this.#deps.ledger.state, id, peer) === 'none') return
+
+    // `keeps` tells other machines how much of the folder this one stores, and `trouble` why its disk may be outdated.
     await this.publishHead(id, { ...last, keeps: 'nothing', trouble: closedText, isClosed: true }, options)
   }
 
@@ -144,13 +140,13 @@ export class PrivateRecords extends FolderRecords {
    */
   override async kept(): Promise<CID[]> {
     const ownHead = this.#newest.get(this.#deps.self)
-    const grouped = ownHead && this.#authorized(ownHead).grouped
+    const grouped = ownHead && this.#forMerging(ownHead).grouped
     return grouped ? [grouped] : []
   }
 
   /**
-   * True if the writes of every past and present reader are accepted (`isAuthorIn`). Groups are not signed, so any
-   * machine that ever had a key can put a state into them.
+   * Whether to accept the states that the folder's groups (its lists of replicated blocks) name. Any machine that ever
+   * had the folder's key can put a state there without signing it, so all of those machines must be authors.
    */
   override get trustsGroups(): boolean {
     const { state } = this.#deps.ledger
@@ -164,8 +160,8 @@ export class PrivateRecords extends FolderRecords {
     return levelIn(state, this.#id, peer) !== 'none' || isAuthorIn(state, this.#id, peer)
   }
 
-  /** The head as callers get it. Its `grouped` is null if there is nothing to merge, or its machine is no author. */
-  #authorized(head: Head): Head {
+  /** A copy of the head for callers. Its `grouped` is null, so that nothing is merged, unless an author has set it. */
+  #forMerging(head: Head): Head {
     const isAuthor = isAuthorIn(this.#deps.ledger.state, this.#id, head.peer)
     if (!isAuthor || !head.grouped) return { ...head, grouped: null }
     return { ...head }
@@ -179,68 +175,3 @@ export class PrivateRecords extends FolderRecords {
 }
 
 const sequenceOf = (head: Head | undefined): number => head?.sequence ?? 0
-
-/** The values of a record that readers of the folder have written, decrypted. Undecryptable ones are left out. */
-function decryptSiblings({ keys, ledger }: PrivateRecordsDeps, id: string, found: Found): Found['siblings'] {
-  const siblings: Found['siblings'][number][] = []
-  for (const sibling of found.siblings) {
-    // Accept former readers too, so that a revoked writer's definition stays valid. Heads are authorized separately.
-    if (!ledger.state.folders.get(id)?.readers.has(sibling.author)) continue
-
-    const isRemoval = !sibling.value
-    const value = sibling.value && keys.open(id, sibling.value)
-    if (isRemoval || value) siblings.push({ ...sibling, value })
-  }
-  return siblings
-}
-
-/** A view of the vault's records that shows only this folder, and encrypts and decrypts values transparently. */
-function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; name: string }): RecordAccess {
-  const { records, keys } = deps
-
-  // Callers know the folder's definition by its name, but the vault has it under the folder's ID.
-  const keyByName = `folder/${name}`
-  const keyById = `folder/${id}`
-  const keyOf = (key: string): string => (key.startsWith('folder/') ? keyById : key)
-
-  // Listing the definitions or removals of all folders lists only those of this one.
-  const prefixOf = (prefix: string): string => {
-    const listsAllFolders = prefix === 'folder/' || prefix === 'folder-ended/'
-    return listsAllFolders ? prefix + id : prefix
-  }
-
-  const decrypt = <T extends Found>(found: T): T => {
-    const siblings = decryptSiblings(deps, id, found)
-    return { ...found, key: found.key === keyById ? keyByName : found.key, siblings, winner: undefined }
-  }
-
-  return {
-    async get(key, options) {
-      const isOtherFolder = key.startsWith('folder/') && key !== keyByName
-      const read = await records.get(keyOf(key), options)
-
-      // The definition of any other folder reads as empty.
-      if (isOtherFolder) return mapRead(read, (found) => ({ ...decrypt(found), key, siblings: [] }))
-      return mapRead(read, decrypt)
-    },
-    async put(key, value, options) {
-      const folderKey = await keys.current(id)
-      return await records.put(keyOf(key), folderKey.seal(value), options)
-    },
-    remove: (key, options) => records.remove(keyOf(key), options),
-    async list(prefix, options) {
-      const vaultPrefix = prefixOf(prefix)
-      const read = await records.list(vaultPrefix, options)
-
-      // A prefix that was narrowed to this folder matches one record at most. Once that is found, the list is complete
-      // even if some members did not answer.
-      const wasNarrowed = vaultPrefix !== prefix
-      const isComplete = wasNarrowed && acceptPartial(read).entries.length > 0
-      const concluded = isComplete ? acceptPartial(read) : read
-      return mapRead(concluded, (page) => ({ ...page, entries: page.entries.map(decrypt) }))
-    },
-    isOwner: (key) => records.isOwner(keyOf(key)),
-    beforeListing: (prefix, prepare) => records.beforeListing(prefixOf(prefix), prepare),
-    watch: (prefix, listener) => records.watch(prefixOf(prefix), (found) => listener(decrypt(found))),
-  }
-}

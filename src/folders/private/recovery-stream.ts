@@ -5,7 +5,9 @@
 //
 // For one folder, the holder sends `folder`, the `envelope` frames, `records`, the `head` frames, the `block` frames
 // and `end`. For a survey, it sends the ledger (the signed history of roles and keys) as `statement` frames, then each
-// folder's `records`, `head` and `holding` frames, and `end`. Further `records` frames carry only `ungrouped`.
+// folder's `records`, `head` and `holding` frames, and `end`.
+//
+// A *state* is one version of the whole folder. A *group* is a list of its blocks that is replicated as a unit.
 
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -52,7 +54,7 @@ const frame = rows('frame', 'kind', {
     isRemoved: flag,
     /**
      * The holder may have states of the folder that no machine has announced in a head yet. This lists their labels
-     * (encrypted hashes), and replaces that holder's earlier list.
+     * (encrypted hashes), and replaces that holder's earlier list. It comes in an otherwise empty `records` frame.
      */
     ungrouped: maybe(
       row('states', {
@@ -63,16 +65,19 @@ const frame = rows('frame', 'kind', {
   },
   /** The record in which a machine announces its latest state of the folder. */
   head: { head: row('head', { peer: peerId, sealed: sealedRecord }) },
-  /**
-   * `isLast` marks the last block of a group; if the group has a state, that block is the state. `lockedMs` is set only
-   * for a state that is under a lock, and is the time when the holder received it.
-   */
-  block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag, lockedMs: maybe(count('time')) },
+  /** One encrypted block. The holder sends the blocks group by group. */
+  block: {
+    sealed: bytes('block', limits.blockBytesMax),
+    /** Marks the last block of a group. If the group names a state of the folder, this is that state's root block. */
+    isLast: flag,
+    /** Set only for a state that a lock protects from deletion: the time at which the holder received it. */
+    lockedMs: maybe(count('time')),
+  },
   /** `absent` is above 0 if the holder could not send every block. */
   end: { absent: count('number of blocks') },
   /** One statement of the ledger. */
   statement: { statement: bytes('statement', ledgerLimits.statementBytesMax) },
-  /** Which of a folder's groups (lists of blocks that are replicated as a unit) the holder has. */
+  /** Which of a folder's groups the holder has. */
   holding: {
     folder: folderId,
     groups: list(

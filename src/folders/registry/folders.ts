@@ -10,23 +10,24 @@ import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns, TurnsByKey } from '../../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../../base/worker.ts'
-import { acceptPartial, type Concluded, isUnanswered } from '../../core/inconclusive.ts'
+import { acceptPartial, type Concluded } from '../../core/inconclusive.ts'
 import type { TableOperation } from '../../core/ports.ts'
 import { type Relocation, setRelocation } from '../disk/index/closed-index.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
-import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
-import { firstScanKey } from '../open/completeness.ts'
 import { OpenFolder } from '../open/open-folder.ts'
 import { SpaceWatch } from '../space/watch.ts'
 import { MapRepair } from '../state/map-repair.ts'
-import { dropState, keptState } from '../state/roots.ts'
-import { isStateLost, withoutState } from '../state/start-over.ts'
+import { keptState } from '../state/roots.ts'
+import { withoutState } from '../state/start-over.ts'
 import { FolderHistory } from '../versions/history.ts'
-import { type RetentionChange, retentionKey } from '../versions/retention.ts'
-import { ClosedFolders, deleteClosedRow, putClosedRow } from './closed-folders.ts'
+import type { RetentionChange } from '../versions/retention.ts'
+import { ClosedFolders } from './closed-folders.ts'
 import { type Definition, replacedBySharing } from './definitions.ts'
+import { FolderCloser } from './folder-closer.ts'
 import { FolderNames } from './folder-names.ts'
+import { FolderOpener } from './folder-opener.ts'
+import { FolderTops, type TopOptions } from './folder-tops.ts'
 import type { FoldersDeps, ShareOptions } from './folders-deps.ts'
 import { FolderGuard } from './guard.ts'
 import {
@@ -34,29 +35,14 @@ import {
   nameTaken,
   type OpenFolderOptions,
   type OpenFolderRequest,
-  requireApart,
   requireUpgraded,
   sameLocalOptions,
 } from './open-options.ts'
-import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
-import { publishedStates, storeEmptyDirectory } from './published.ts'
+import { deleteOpenRow, newWriter, openRows } from './open-rows.ts'
 import type { RetentionSetting } from './records.ts'
 import { type EndOptions, FolderTrash } from './trash.ts'
 import { UnopenedFolders } from './unopened.ts'
 import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
-
-interface TopOptions extends Abortable {
-  /** The path that the caller will read. During the first scan, only the path of a file is accepted. */
-  path?: readonly string[]
-}
-
-interface MergedTopOptions {
-  /** The top of the newest published state. If the states cannot be merged, that is still a whole state. */
-  fallback: State['top']
-  isFirstScan: boolean
-  path: readonly string[] | undefined
-  signal: AbortSignal
-}
 
 export class Folders implements AsyncDisposable {
   readonly ended: FolderTrash
@@ -70,15 +56,19 @@ export class Folders implements AsyncDisposable {
   readonly #namesWorker: WorkerLoop
   readonly #closed: ClosedFolders
   readonly #views: FolderViews
+  readonly #opener: FolderOpener
+  readonly #closer: FolderCloser
+  readonly #tops: FolderTops
   /** Serializes each folder's API writes and its reopening with other options. Acquired before `#turns`. */
   readonly #writes = new TurnsByKey<string>()
   /** Serializes opening and closing, so that two folders never manage the same files. */
   readonly #turns = new Turns()
-  #isClosed = false
 
   private constructor(deps: FoldersDeps) {
     this.#deps = deps
     const { records } = deps
+    this.#opener = new FolderOpener(deps, this.#open)
+    this.#tops = new FolderTops(deps, this)
     this.names = new FolderNames(deps, this)
     this.#namesWorker = new WorkerLoop({ ...deps, worker: this.names })
     this.#views = this.#scope.use(new FolderViews(deps))
@@ -86,13 +76,14 @@ export class Folders implements AsyncDisposable {
     this.history = new FolderHistory(deps, this)
     this.ended = new FolderTrash(deps, this.guard)
     this.#closed = new ClosedFolders(deps, this.#turns)
+    this.#closer = new FolderCloser(deps, { folders: this, open: this.#open, turns: this.#turns, closed: this.#closed })
     this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#namesWorker })
 
     // The scope ends these in reverse order, so the workers further down have stopped before the folders are closed.
     runWorkers(this.#scope, deps, [this.#closed])
     this.#scope.defer(() =>
       this.#turns.run(async () => {
-        this.#isClosed = true
+        this.#opener.isStopped = true
         await Promise.all(this.all().map((folder) => folder[Symbol.asyncDispose]()))
       }),
     )
@@ -141,7 +132,8 @@ export class Folders implements AsyncDisposable {
     const handle = open ? { folder: open, [Symbol.dispose]: () => {} } : await this.#view(name, signal)
 
     try {
-      if (!(await isKnown?.(handle.folder))) await handle.folder.catchUp(signal)
+      const hasWhatCallerNeeds = await isKnown?.(handle.folder)
+      if (!hasWhatCallerNeeds) await handle.folder.catchUp(signal)
       return handle
     } catch (error) {
       handle[Symbol.dispose]()
@@ -193,12 +185,14 @@ export class Folders implements AsyncDisposable {
    * Stores other options for a folder that is open here, and applies them. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED.
    */
   async configure(name: string, changes: LocalOptions, options: Abortable = {}): Promise<OpenFolder> {
-    // Check only `changes`. Any `path` will do: an undefined one would also require support for folders without one.
+    // Check that all members support the changed options. Without a `path`, the check would also demand that they
+    // support folders without a directory, so it gets a placeholder.
     await requireUpgraded(this.#deps.pins, { path: '', ...changes }, options)
+
     return await this.#exclusively(name, async () => {
       const folder = this.need(name)
       const next = { ...folder.options, ...changes }
-      return sameLocalOptions(folder.options, next) ? folder : await this.#reopen(folder, next)
+      return sameLocalOptions(folder.options, next) ? folder : await this.#opener.reopen(folder, next)
     })
   }
 
@@ -209,9 +203,9 @@ export class Folders implements AsyncDisposable {
     return this.#exclusively(name, async () => {
       const folder = this.need(name)
       if (folder.options.path !== move.from) throw unknownFolder(name)
-      this.#requireFree({ ...folder.options, path: move.to }, folder)
+      this.#opener.requireFree({ ...folder.options, path: move.to }, folder)
 
-      return await this.#reopen(folder, { ...folder.options, path: move.to }, async () => {
+      return await this.#opener.reopen(folder, { ...folder.options, path: move.to }, async () => {
         await whileClosed?.()
         await folder.state.leaveDisk()
         return [setRelocation(folder.options.writer, { ...move, step: 'save' })]
@@ -220,56 +214,13 @@ export class Folders implements AsyncDisposable {
   }
 
   /** The current UnixFS directory of a folder, open here or not; undefined if there is none. Throws as `top` does. */
-  async unixfsRoot(name: string, options: TopOptions = {}): Promise<CID | undefined> {
-    const open = this.get(name)
-    if (open && open.options.path === undefined && !open.state.cid) {
-      const { signal = new AbortController().signal, path } = options
-      await open.catchUp(signal)
-      await open.completeness.require(signal, path)
-      // The folder was created, but nothing has been written to it yet.
-      if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
-    }
-
-    const top = await this.top(name, options)
-    return top?.unixfsRoot
+  unixfsRoot(name: string, options: TopOptions = {}): Promise<CID | undefined> {
+    return this.#tops.unixfsRoot(name, options)
   }
 
   /** Like `unixfsRoot`, for the top of the map. Throws FOLDER_PAUSED, FOLDER_INCOMPLETE and QUORUM_UNAVAILABLE. */
-  async top(name: string, { path, signal = new AbortController().signal }: TopOptions = {}): Promise<State['top']> {
-    const open = this.get(name)
-    const definition = open ? undefined : await this.#deps.records.get(name, { signal })
-    if (!open && (!definition || definition.isEnded)) return undefined
-
-    const published = definition && (await publishedStates(this.#deps, definition.ids, { signal }))
-    const [newest, ...others] = published?.states ?? []
-    const isFirstScan = published?.isFirstScan === true
-
-    // The newest published state will do, unless there are concurrent states that no machine has merged yet.
-    const areConcurrent = newest !== undefined && !others.every((other) => includes(newest, other))
-    const mustMerge = open !== undefined || areConcurrent || isFirstScan
-    let top = newest?.top
-    if (mustMerge) top = await this.#mergedTop(name, { fallback: top, isFirstScan, path, signal })
-    if (top) return top
-
-    const why = `no files of the folder '${name}' are known yet: it is empty, its first scan is still running, or its machines are offline`
-    throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
-  }
-
-  /** Merges a folder's states, and returns the top of the result. Throws FOLDER_INCOMPLETE during the first scan. */
-  async #mergedTop(name: string, { fallback, isFirstScan, path, signal }: MergedTopOptions): Promise<State['top']> {
-    using handle = await this.read(name, signal).catch((error: unknown) => {
-      if (signal.aborted || isUnanswered(error) || isFirstScan) throw error
-      return undefined
-    })
-    if (!handle) return fallback
-
-    // During the first scan the top may lack files, so it must not be returned. Without any top, the caller throws.
-    const { folder } = handle
-    const incompleteError = await folder.completeness.doubt(signal, path)
-    const { state } = folder.state
-    const top = state.top ?? fallback
-    if (top && incompleteError) throw incompleteError
-    return top
+  top(name: string, options: TopOptions = {}): Promise<State['top']> {
+    return this.#tops.top(name, options)
   }
 
   known(options: Abortable = {}): Promise<Concluded<Definition[]>> {
@@ -287,15 +238,16 @@ export class Folders implements AsyncDisposable {
       const definition = acceptPartial(await records.read(name, { signal }))
       if (definition && !definition.isEnded) throw nameTaken(request, this.get(name)?.options.path)
       // Check that the name and the directory are free here before the definition is published.
-      this.#requireFree(request)
+      this.#opener.requireFree(request)
 
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
+      // Publish the retention period to the machines that will hold copies.
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
       const origin = request.path === undefined ? undefined : this.names.origin(hasEntries)
       const createdMs = Math.max(0, Math.floor(this.#deps.clock.nowMs()))
       await records.set(name, { id, keepMs, origin, createdMs }, replacedBySharing(definition), { signal })
 
-      return await this.#openAndRecord({ ...request, id, keepMs }, [id], { isNew: true })
+      return await this.#opener.open({ ...request, id, keepMs }, [id], { isNew: true })
     })
   }
 
@@ -309,28 +261,33 @@ export class Folders implements AsyncDisposable {
       if (!open || open.options.path !== undefined) return await this.#join(request, { signal })
 
       await requireUpgraded(this.#deps.pins, request, { signal })
-      this.#requireFree(request, open)
+      this.#opener.requireFree(request, open)
 
-      // Use a new writer ID, so that the file index starts empty, even after a failed attempt at another path. Changes
-      // still count under the earlier ID, the `author`.
-      const { name, writer, author = writer } = open.options
-      return await this.#reopen(open, {
-        ...open.options,
-        ...request,
-        // A request without a selection clears the earlier one.
-        only: request.only,
-        name,
-        author,
-        isPaused: undefined,
-        writer: newWriter(this.#deps.machine(), this.#deps.random),
-      })
+      return await this.#opener.reopen(open, this.#withDirectory(open.options, request))
     })
+  }
+
+  /** The options of a folder that was open without a directory, once `request` gives it one. */
+  #withDirectory(before: OpenFolderOptions, request: OpenFolderRequest): OpenFolderOptions {
+    // Use a new writer ID, so that the file index starts empty, even after a failed attempt at another path. Changes
+    // still count under the earlier ID, the `author`.
+    const { name, writer, author = writer } = before
+    return {
+      ...before,
+      ...request,
+      // A request without a selection clears the earlier one.
+      only: request.only,
+      name,
+      author,
+      isPaused: undefined,
+      writer: newWriter(this.#deps.machine(), this.#deps.random),
+    }
   }
 
   async #join(request: OpenFolderRequest, options: Abortable): Promise<OpenFolder> {
     const { ids, keepMs } = await this.#definition(request.name, options)
     await requireUpgraded(this.#deps.pins, request, options)
-    return await this.#openAndRecord({ ...request, id: ids[0]!, keepMs }, ids)
+    return await this.#opener.open({ ...request, id: ids[0]!, keepMs }, ids)
   }
 
   async #definition(name: string, options: Abortable): Promise<Definition> {
@@ -352,33 +309,8 @@ export class Folders implements AsyncDisposable {
   }
 
   /** Stops synchronizing a folder on all machines; its files stay. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
-  async end(name: string, { signal, sparedMs }: EndOptions = {}): Promise<void> {
-    this.guard.requireRight('removeFolder')
-    const { records } = this.#deps
-
-    // A machine that joins another cluster withdraws its definitions, and publishes them again later. If that is still
-    // pending, only cancel it: the cluster's definition of this name may belong to another folder.
-    const wasWithdrawn = await this.names.drop(name)
-    const definition = wasWithdrawn ? undefined : await records.get(name, { signal })
-
-    let ids: readonly string[] = []
-    if (definition && !definition.isEnded) {
-      ids = definition.ids
-      if (ids.length === 0 && !this.get(name)) throw unknownFolder(name)
-
-      await this.ended.add(definition, { signal, sparedMs })
-      await records.end(name, { signal })
-    } else if (!wasWithdrawn) {
-      // The folder may be removed already. Removing it again ends the grace period in which its copies are kept.
-      ids = await this.ended.stopSparing(name, { signal })
-      if (ids.length === 0 && !this.get(name)) throw unknownFolder(name)
-    }
-
-    if (this.get(name)) return await this.close(name, { hasEnded: true })
-    // The folder is not open here. Record it as closed anyway, so that members' copies are released even if no machine
-    // has it open.
-    await this.#deps.table.write(ids.map((id) => putClosedRow(this.#deps.clock, { id, name }, true)))
-    this.#closed.checkSoon()
+  end(name: string, options: EndOptions = {}): Promise<void> {
+    return this.#closer.end(name, options)
   }
 
   /** Changes the name under which a folder is open here. */
@@ -386,43 +318,15 @@ export class Folders implements AsyncDisposable {
     return this.#exclusively(name, async () => {
       const folder = this.get(name)
       if (folder?.options.id !== id) return
-      this.#requireFree({ ...folder.options, name: to }, folder)
-      await this.#reopen(folder, { ...folder.options, name: to }, async () => [deleteOpenRow(name)])
+      this.#opener.requireFree({ ...folder.options, name: to }, folder)
+      await this.#opener.reopen(folder, { ...folder.options, name: to }, async () => [deleteOpenRow(name)])
       this.#open.delete(name)
     })
   }
 
   /** Stops synchronizing a folder on this machine; its files stay. Throws FOLDER_UNKNOWN. */
-  async close(name: string, { hasEnded = false } = {}): Promise<void> {
-    const { id } = this.get(name)?.options ?? this.unopened.get(name) ?? this.need(name).options
-    const { records, table, membership } = this.#deps
-
-    await this.#turns.run(async () => {
-      // The folder may be closed already: after a removal, both `end` and the record's change notification close it.
-      const folder = this.get(name)
-      const closing = folder?.options ?? this.unopened.get(name)
-      if (closing?.id !== id) return
-
-      this.#open.delete(closing.name)
-      this.unopened.giveUp(closing.name)
-      await folder?.[Symbol.asyncDispose]()
-
-      try {
-        // Remove the head before the table row. Others rely on this machine while its head exists, so after a crash
-        // the folder must not be closed with its head still published.
-        await records.removeHead(id, membership.self)
-      } finally {
-        await table.write([
-          deleteOpenRow(closing.name),
-          { delete: retentionKey(id) },
-          { delete: firstScanKey(id) },
-          putClosedRow(this.#deps.clock, closing, hasEnded),
-        ])
-        this.#closed.checkSoon()
-        await folder?.disk.forget()
-        await folder?.state.leaveDisk()
-      }
-    })
+  close(name: string, { hasEnded = false } = {}): Promise<void> {
+    return this.#closer.close(name, { hasEnded })
   }
 
   /** Closes a folder so that another `Folders` instance can `adopt` its directory. Its head, state and index stay. */
@@ -440,14 +344,14 @@ export class Folders implements AsyncDisposable {
    * this instance's table already.
    */
   adopt(options: OpenFolderOptions): Promise<OpenFolder> {
-    return this.#exclusively(options.name, () => this.#reopen(this.need(options.name), options))
+    return this.#exclusively(options.name, () => this.#opener.reopen(this.need(options.name), options))
   }
 
   /** Reopens a folder as a new writer without a state. Its files stay, and are compared with the others' states. */
   startOver(folder: OpenFolder): Promise<void> {
     const { name } = folder.options
     return this.#exclusively(name, async () => {
-      if (this.get(name) !== folder || this.#isClosed) return
+      if (this.get(name) !== folder || this.#opener.isStopped) return
 
       await folder[Symbol.asyncDispose]()
       try {
@@ -465,80 +369,8 @@ export class Folders implements AsyncDisposable {
     await this.#scope.close()
   }
 
-  async #openAndRecord(
-    given: Omit<OpenFolderOptions, 'writer' | 'author'>,
-    ids: readonly string[],
-    { isNew = false } = {},
-  ): Promise<OpenFolder> {
-    const { table, random, machine } = this.#deps
-    const name = given.name.normalize('NFC')
-    this.#requireFree(given)
-    this.#requireRunning()
-
-    const options = { ...given, name, writer: newWriter(machine(), random), author: undefined, skipsSystemFiles: true }
-    const { id } = options
-    if (await isStateLost(this.#deps, id)) await dropState(this.#deps.store.pins, id, { kind: 'damaged' })
-
-    // Write the row first, so that even the earliest changes are found after a crash.
-    const operations = [putOpenRow(options), deleteClosedRow(id)]
-    if (isNew && options.path !== undefined) operations.push({ put: firstScanKey(id), value: Uint8Array.of(1) })
-    await table.write(operations)
-
-    try {
-      const folder = await OpenFolder.open(this.#deps, options, ids, { isNew })
-      folder.isKnown = true
-      this.#open.set(name, folder)
-      return folder
-    } catch (error) {
-      await table.write([deleteOpenRow(name), putClosedRow(this.#deps.clock, options, false)])
-      throw error
-    }
-  }
-
+  /** Runs `work` while nothing writes to this folder through `write`, and no other folder is opened or closed. */
   #exclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
     return this.#writes.run(name.normalize('NFC'), () => this.#turns.run(work))
-  }
-
-  /**
-   * Reopens a folder with new options, or with the old ones if that fails. `between` runs while it is closed, and
-   * returns table operations to commit together with the new options.
-   */
-  async #reopen(
-    folder: OpenFolder,
-    next: OpenFolderOptions,
-    between?: () => Promise<TableOperation[]>,
-  ): Promise<OpenFolder> {
-    this.#requireRunning()
-    const open = async (options: OpenFolderOptions): Promise<OpenFolder> => {
-      const opened = await OpenFolder.open(this.#deps, options, folder.ids, { before: folder })
-      this.#open.set(options.name, opened)
-      return opened
-    }
-
-    // The new options are stored once: now if they need no preparation, and otherwise with the result of `between`.
-    await folder.state.storeRoot()
-    if (!between) await this.#deps.table.write([putOpenRow(next)])
-
-    try {
-      await folder[Symbol.asyncDispose]()
-      if (between) await this.#deps.table.write([...(await between()), putOpenRow(next)])
-      return await open(next)
-    } catch (error) {
-      this.#open.delete(next.name)
-      await this.#deps.table.write([deleteOpenRow(next.name), putOpenRow(folder.options)])
-      await open(folder.options)
-      throw error
-    }
-  }
-
-  #requireRunning(): void {
-    if (this.#isClosed)
-      throw new FoldersError('FOLDER_PAUSED', 'this peer stopped or left its cluster during the operation')
-  }
-
-  #requireFree(request: OpenFolderRequest, except?: OpenFolder): void {
-    for (const folder of this.all()) {
-      if (folder !== except) requireApart(request, folder.options)
-    }
   }
 }

@@ -4,8 +4,10 @@
 // member has forged the removal. After an admin has purged versions or shortened the period, they should free the space
 // at once. The *intent* tells the next compaction (rewrite) of the folder's block lists to let them do so.
 //
-// It is stored in two rows. A shortened period is first noted in the *waiting* row, until its versions have expired.
-// The *due* row is written once versions have been removed, and is deleted by `fulfil` after the compaction.
+// The intent has two table rows. For example, when an admin shortens the period:
+// 1. `awaitExpiry` writes the *waiting* row, with the new period.
+// 2. Once the older versions are removed, `setDue` replaces it with the *due* row. A purge begins at this step.
+// 3. After the compaction, `fulfil` deletes the due row.
 import type { Clock } from '../../base/clock.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, maybe, message, row, type TypeOf } from '../../core/shapes.ts'
@@ -18,7 +20,7 @@ const intent = row('intent', {
   keepMs: maybe(count('time')),
 })
 type Intent = TypeOf<typeof intent>
-const rows = message(intent, { refuse: invalid })
+const intentFormat = message(intent, { refuse: invalid })
 
 export const releaseIntentKeys = (id: string): [due: string, waiting: string] => [`release/${id}`, `shortened/${id}`]
 
@@ -35,8 +37,8 @@ export class ReleaseIntent {
   }
 
   /**
-   * When an admin last removed versions here on purpose. Undefined after `releaseIntentMs`, since by then that removal
-   * no longer explains what the present state lacks.
+   * The time of the removal for which a release is due. Undefined if there is none, or after `releaseIntentMs`: blocks
+   * that are dropped later may stem from a malicious deletion, and must not be released early.
    */
   get dueMs(): number | undefined {
     return this.#read(this.#dueKey, folderLimits.releaseIntentMs)?.atMs
@@ -47,16 +49,18 @@ export class ReleaseIntent {
     return this.#read(this.#waitingKey, 2 * folderLimits.releaseIntentMs)?.keepMs
   }
 
-  /** Writes the waiting row for a shortened period; it does not itself wait. `setDue` follows after the expiry. */
+  /** Records that the period was shortened to `keepMs`, and that the older versions have yet to expire. */
   async awaitExpiry(keepMs: number): Promise<void> {
-    await this.#deps.table.write([{ put: this.#waitingKey, value: rows.encode({ atMs: this.#nowMs(), keepMs }) }])
+    await this.#deps.table.write([
+      { put: this.#waitingKey, value: intentFormat.encode({ atMs: this.#nowMs(), keepMs }) },
+    ])
   }
 
   /** Records that versions were just removed. `isExpiry`: a shortened retention period removed them. */
   async setDue({ isExpiry = false } = {}): Promise<void> {
     // The time must differ from that of an earlier intent, so that `fulfil` can tell them apart.
     const atMs = Math.max(this.#nowMs(), (this.dueMs ?? 0) + 1)
-    const put = { put: this.#dueKey, value: rows.encode({ atMs, keepMs: undefined }) }
+    const put = { put: this.#dueKey, value: intentFormat.encode({ atMs, keepMs: undefined }) }
     await this.#deps.table.write(isExpiry ? [put, { delete: this.#waitingKey }] : [put])
   }
 
@@ -70,7 +74,7 @@ export class ReleaseIntent {
     if (!bytes) return undefined
 
     // The age is negative if the clock has been set back.
-    const found = rows.decode(bytes)
+    const found = intentFormat.decode(bytes)
     const ageMs = this.#nowMs() - found.atMs
     return Math.abs(ageMs) < lifetimeMs ? found : undefined
   }

@@ -2,11 +2,10 @@
 // as the known links allow. The session decides which peer to ask.
 import type { CID } from 'multiformats/cid'
 import { type Block, codecs, isSealed, requireKnownHash } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { BlockStore, BlockWriter, DagOptions, LinksOf } from '../../core/ports.ts'
 import type { Awaiting, Listener } from './arrivals.ts'
+import { DagRequests } from './dag-requests.ts'
 import { Frontier } from './frontier.ts'
-import { exchangeLimits } from './limits.ts'
 import { readLocalBlock } from './local.ts'
 import type { FetchTally } from './tally.ts'
 
@@ -27,7 +26,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
   const walk = new FetchWalk(deps, roots, options)
 
   for (;;) {
-    while (walk.hasRoom) {
+    while (walk.requests.hasRoom) {
       signal?.throwIfAborted()
       const cid = walk.frontier.next()
       if (!cid) break
@@ -53,9 +52,9 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       else walk.request(cid)
     }
 
-    if (walk.isIdle) break
-    await deps.until(walk.canContinue)
-    walk.resetWait()
+    if (walk.requests.isIdle) break
+    await deps.until(walk.requests.canContinue)
+    walk.requests.resetWait()
   }
 
   if (isKept) await writer.flush({ signal })
@@ -69,22 +68,15 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
  */
 type BlockStep = 'nothing' | 'read' | 'derive or read' | 'request'
 
-/** The walk goes on when the active requests have fallen to this number. */
-const refillAt = limits.fetchFrontierMax / 2
-
 /** The state of one `fetchDags`: the links that are known, and the blocks that are requested. */
 class FetchWalk {
   readonly frontier: Frontier
-  #wakeUp = Promise.withResolvers<void>()
+  readonly requests = new DagRequests()
   readonly #deps: DagsDeps
   readonly #roots: readonly CID[]
   readonly #options: DagOptions
   readonly #isKept: boolean
   readonly #rawRoots: Set<CID>
-  /** The requests that have not ended. */
-  #openCount = 0
-  /** The open requests, except those that are set aside as unavailable. */
-  #activeCount = 0
 
   constructor(deps: DagsDeps, roots: readonly CID[], options: DagOptions) {
     this.#deps = deps
@@ -94,24 +86,6 @@ class FetchWalk {
     const rawRoots = options.shortcuts ? roots.filter(({ code }) => code === codecs.raw) : []
     this.#rawRoots = new Set(rawRoots)
     this.frontier = new Frontier(roots, { linksOf: options.linksOf ?? deps.linksOf })
-  }
-
-  get hasRoom(): boolean {
-    return this.#activeCount < limits.fetchFrontierMax
-  }
-
-  get isIdle(): boolean {
-    return this.#openCount === 0
-  }
-
-  /** Resolves when all requests have ended, new links may be known, or there is room for many more requests. */
-  get canContinue(): Promise<void> {
-    return this.#wakeUp.promise
-  }
-
-  /** Makes `canContinue` wait for the next such event. */
-  resetWait(): void {
-    this.#wakeUp = Promise.withResolvers<void>()
   }
 
   /** `shortcuts` remembers DAGs that are complete. A root that is a single raw block is not worth looking up there. */
@@ -126,9 +100,11 @@ class FetchWalk {
     const { rereads, onLeaf } = this.#options
 
     // `touch` returns whether the block is stored, and if so adds it to the writer's lease.
-    const isStoredAndLeased = this.#isKept && !this.isCopied(cid) && writer.touch(cid)
-    if (!isStoredAndLeased) return store.has(cid) ? 'read' : 'request'
+    const mayLease = this.#isKept && !this.isCopied(cid)
+    const isLeased = mayLease && writer.touch(cid)
+    if (!isLeased) return store.has(cid) ? 'read' : 'request'
 
+    // A stored block is read only if the caller wants its bytes, wants it verified, or its links are needed.
     if (onLeaf) return 'read'
     if (rereads) return isSealed(cid) ? 'derive or read' : 'read'
 
@@ -153,37 +129,20 @@ class FetchWalk {
     return true
   }
 
-  /**
-   * Requests a block. The request is `active` at first, may be set aside as `unavailable`, and is `over` in the end.
-   */
   request(cid: CID): void {
-    let state: 'active' | 'unavailable' | 'over' = 'active'
+    const request = this.requests.open()
 
     const end = (block?: Block) => {
-      if (state === 'over') return
-      if (state === 'active') this.#activeCount--
-      state = 'over'
-      this.#openCount--
+      if (request.state === 'ended') return
+      this.requests.end(request)
 
       if (block) this.#visit(cid, block)
-      const mayHaveLinks = cid.code !== codecs.raw
-      if (this.isIdle || mayHaveLinks || this.#activeCount === refillAt) this.#wakeUp.resolve()
+      this.requests.wakeIfUseful({ mayHaveNewLinks: cid.code !== codecs.raw })
     }
 
-    // Keep waiting for an unavailable block, but stop counting it as active, so that the rest of the DAG can be
-    // fetched. At most `unavailableMax` blocks are treated this way.
-    const setAside = () => {
-      const unavailableCount = this.#openCount - this.#activeCount
-      if (state !== 'active' || unavailableCount >= exchangeLimits.unavailableMax) return
-
-      state = 'unavailable'
-      this.#activeCount--
-      if (this.#activeCount === refillAt) this.#wakeUp.resolve()
-    }
-
-    this.#openCount++
-    this.#activeCount++
-    this.#deps.want(cid, end, { isKept: this.#isKept, onLacking: this.#options.skipsLacking ? end : setAside })
+    // If no peer has the block, either give it up or keep waiting for it on the side.
+    const onLacking = this.#options.skipsLacking ? end : () => this.requests.setAside(request)
+    this.#deps.want(cid, end, { isKept: this.#isKept, onLacking })
   }
 
   #visit(cid: CID, block: Block): void {
@@ -192,8 +151,11 @@ class FetchWalk {
       return
     }
 
+    // The root of a single DAG states its total size, which the progress report needs.
     const isOnlyRoot = this.#roots.length === 1 && cid === this.#roots[0]
     if (isOnlyRoot) this.#deps.tally.begin(block)
+
+    // `lasting` copies the bytes if they are in a borrowed buffer.
     this.frontier.expand(block.lasting())
   }
 }

@@ -1,6 +1,9 @@
 // Awake time is the monotonic clock minus the time in which this process was paused, so that a local pause does not
 // shorten another member's time to answer. Each tick is classified as punctual, late or following a sleep. That needs
 // the wall clock too, since some monotonic clocks stop during sleep. The caller supplies all clock readings.
+//
+// For example, a tick is due at 1000 but fires at 1500. `advance` sets awake time to 1500, and `tick` then deducts the
+// pause of 500. From then on, awake time is 500 behind the monotonic clock.
 import { gapBetween, type Reading } from '../../base/sleep.ts'
 import { times } from '../../core/times.ts'
 import { LagEstimate } from './lag.ts'
@@ -24,8 +27,8 @@ export class AwakeTime {
   /** The total time in which the process was paused: the monotonic clock minus awake time. */
   #pausedMs = 0
   #dueClockMs: number
-  /** True if the last tick was `behind`. */
-  #isBehind = false
+  /** True after a `behind` tick, which has scheduled an extra tick shortly after it. */
+  #awaitsExtraTick = false
   #lastReading: Reading | undefined
 
   /** Throughout this class, `clockMs` is a reading of the monotonic clock. */
@@ -57,7 +60,7 @@ export class AwakeTime {
     this.#lastReading = reading
 
     const punctuality = this.#punctualityOf(lateMs, jumpMs)
-    this.#isBehind = punctuality === 'behind'
+    this.#awaitsExtraTick = punctuality === 'behind'
 
     // `advance` has counted the delay as awake time, so take it out again. The delay of a `late` tick stays in, so that
     // deadlines come closer even under constant load.
@@ -77,19 +80,25 @@ export class AwakeTime {
 
     const isLate = lateMs > memberTimes.timerLateMs
     if (!isLate) return 'punctual'
-    return this.#isBehind ? 'late' : 'behind'
+    return this.#awaitsExtraTick ? 'late' : 'behind'
   }
 
   /** Sets the time of the next tick, given in awake time. Does nothing after a `behind` tick, which sets it itself. */
   schedule(dueAwakeMs: number): void {
-    if (this.#isBehind) return
+    if (this.#awaitsExtraTick) return
 
-    const wantedClockMs = dueAwakeMs + this.#pausedMs
-    const clockMs = this.#awakeMs + this.#pausedMs
+    const wantedClockMs = this.#toClockMs(dueAwakeMs)
+    const nowClockMs = this.#toClockMs(this.#awakeMs)
 
     // The caller may have shortened a deadline so that it lies in the past. That must not look like a late timer, so
-    // the tick is due now at the earliest. A tick that is overdue already may keep its time.
-    const earliestClockMs = Math.min(this.#dueClockMs, clockMs)
+    // the tick is due now at the earliest. Only a tick that is overdue already may keep its earlier time.
+    const isOverdue = this.#dueClockMs < nowClockMs
+    const earliestClockMs = isOverdue ? this.#dueClockMs : nowClockMs
     this.#dueClockMs = Math.max(wantedClockMs, earliestClockMs)
+  }
+
+  /** Converts awake time to the monotonic clock. */
+  #toClockMs(awakeMs: number): number {
+    return awakeMs + this.#pausedMs
   }
 }

@@ -8,45 +8,13 @@ import type { Random } from '../../../base/random.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership, Table } from '../../../core/ports.ts'
-import { count, flag, message, nullable, row, type TypeOf } from '../../../core/shapes.ts'
 import { counted } from '../../../core/units.ts'
-import { storeId } from '../encoding.ts'
-import { invalid, RecordsError } from '../errors.ts'
+import { RecordsError } from '../errors.ts'
 import type { Formation } from '../formation.ts'
-import { type Answer, acceptedLayout, type Request } from '../messages.ts'
+import type { Answer, Request } from '../messages.ts'
 import { layoutRow } from '../rows.ts'
-import {
-  ballot,
-  compareBallots,
-  isVoter,
-  type Layout,
-  layout,
-  noBallot,
-  type Policy,
-  peerList,
-  stampOf,
-  strictPolicyOf,
-  voterId,
-} from './layout.ts'
-
-const state = row('layout state', {
-  /** The ID of the record store that this state belongs to. */
-  store: storeId,
-  /** This member's ID as a voter. A new record store gets a new one. */
-  id: voterId,
-  /** True for the cluster's first member, and for one upgraded from a potluck without layouts. */
-  isFounder: flag,
-  /** The number of members that had been forgotten when this state was created. */
-  forgotten: count('number of members'),
-  /** Members last seen running a version of potluck without layouts. */
-  older: peerList,
-  layout: nullable(layout),
-  /** For the next layout: the highest ballot that this member has promised, and the proposal that it has accepted. */
-  promised: ballot,
-  accepted: acceptedLayout,
-})
-type State = TypeOf<typeof state>
-const states = message(state, { refuse: invalid })
+import { compareBallots, isVoter, type Layout, noBallot, type Policy, stampOf, strictPolicyOf } from './layout.ts'
+import { forgottenCount, hasRunBefore, initialState, type State, stateFormat } from './layout-state.ts'
 
 interface LayoutStoreDeps {
   membership: Membership
@@ -54,15 +22,6 @@ interface LayoutStoreDeps {
   formation: Formation
   random: Random
   log: Log
-}
-
-/** A forgotten member keeps its claim (its signed description), but is no longer listed as a member. */
-function forgottenCount(membership: Membership): number {
-  return membership.claims().length - membership.members().length
-}
-
-function ownIncarnation(membership: Membership): number {
-  return membership.member(membership.self)?.incarnation ?? 0
 }
 
 export function isMember(membership: Membership, peer: PeerId): boolean {
@@ -77,7 +36,7 @@ export class LayoutStore {
   readonly #deps: LayoutStoreDeps
   readonly #turns = new Turns()
   /** The members that this one has seen running a potluck without layouts. `#save` stores them as `older`. */
-  readonly #seenOutdated: Set<PeerId>
+  readonly #seenOlder: Set<PeerId>
   #state: State
   #stamp: string
   #isClosed = false
@@ -89,7 +48,7 @@ export class LayoutStore {
     this.#deps = deps
     this.#state = state
     this.#stamp = stampOf(state.layout)
-    this.#seenOutdated = new Set(state.older)
+    this.#seenOlder = new Set(state.older)
     this.isUpgrade = isUpgrade
   }
 
@@ -102,26 +61,15 @@ export class LayoutStore {
   ): Promise<LayoutStore> {
     const { membership, clusterTable, random } = deps
     const bytes = clusterTable.get(layoutRow)
-    const saved = bytes && states.decode(bytes)
+    const saved = bytes && stateFormat.decode(bytes)
     if (saved?.store === store) return new LayoutStore(deps, saved, false)
 
-    // Either this is the first start in this cluster, or the store was replaced. Both need a new voter ID.
-    //
-    // A member without a saved state has been upgraded if it has run in this cluster before: its records are complete,
-    // and it has signed more than one claim (each raises its incarnation).
-    const isUpgrade = !saved && isComplete && ownIncarnation(membership) > 1
-    const members = membership.members().map(({ peer }) => peer)
-    const others = members.filter((peer) => peer !== membership.self)
-    const initial = {
-      isFounder: !isInvited || isUpgrade,
-      forgotten: forgottenCount(membership),
-      older: isUpgrade ? others : [],
-      layout: null,
-      promised: noBallot,
-      accepted: null,
-    }
+    // Either this is the first start in this cluster, or the record store was replaced. Both need a new voter ID.
+    const isUpgrade = !saved && hasRunBefore(membership, { isComplete })
+    const initial = initialState(membership, { isInvited, isUpgrade })
+    const state = { ...(saved ?? initial), store, id: uniqueId(random) }
 
-    const opened = new LayoutStore(deps, { ...(saved ?? initial), store, id: uniqueId(random) }, isUpgrade)
+    const opened = new LayoutStore(deps, state, isUpgrade)
     await opened.#save()
     return opened
   }
@@ -157,7 +105,7 @@ export class LayoutStore {
     return !this.#state.isFounder && membership.claims().length < 2
   }
 
-  /** True if so many members were forgotten that the rest may be a minority, which must not found a layout. */
+  /** True if as many members were forgotten as remain. The rest may be a minority, and must not create a layout. */
   get isOutnumbered(): boolean {
     const { membership } = this.#deps
     const forgottenSinceCreation = forgottenCount(membership) - this.#state.forgotten
@@ -171,16 +119,16 @@ export class LayoutStore {
 
   /** Current members that run a version of potluck without layouts, sorted. */
   older(): PeerId[] {
-    const all = new Set([...this.#seenOutdated, ...(this.current?.older ?? [])])
+    const all = new Set([...this.#seenOlder, ...(this.current?.older ?? [])])
     return [...all].filter((peer) => isMember(this.#deps.membership, peer)).sort()
   }
 
   /** Records whether a member runs a version of potluck without layouts. */
   noteRelease(peer: PeerId, isOlder: boolean): void {
-    if (this.#seenOutdated.has(peer) === isOlder) return
+    if (this.#seenOlder.has(peer) === isOlder) return
 
-    if (isOlder) this.#seenOutdated.add(peer)
-    else this.#seenOutdated.delete(peer)
+    if (isOlder) this.#seenOlder.add(peer)
+    else this.#seenOlder.delete(peer)
 
     this.#turns
       .run(() => this.#save())
@@ -195,7 +143,7 @@ export class LayoutStore {
     return this.#turns.run(async () => {
       if (stampOf(layout) <= this.#stamp) return
 
-      for (const { peer } of layout.voters) this.#seenOutdated.delete(peer)
+      for (const { peer } of layout.voters) this.#seenOlder.delete(peer)
       await this.#save({ layout, promised: noBallot, accepted: null })
 
       const transition = layout.previous ? ', in transition from the previous voters' : ''
@@ -217,6 +165,7 @@ export class LayoutStore {
     return this.#turns.run(async () => {
       const { layout, promised, accepted, id } = this.#state
       if (stamp !== this.#stamp) throw layoutChanged()
+      // No vote on the first layout while this member still waits for the planned number of members.
       if (!layout) this.#deps.formation.require()
       if (layout && !isVoter(layout.voters, this.#deps.membership.self, id)) throw notVoter()
 
@@ -230,7 +179,7 @@ export class LayoutStore {
       }
 
       // Phase 2: accept the proposal. Its voters evidently support layouts.
-      for (const { peer } of next.voters) this.#seenOutdated.delete(peer)
+      for (const { peer } of next.voters) this.#seenOlder.delete(peer)
       await this.#save({ promised: ballot, accepted: [ballot, next] })
       return { type: 'elected', accepted: null }
     })
@@ -248,15 +197,15 @@ export class LayoutStore {
   async #save(change: Partial<State> = {}): Promise<void> {
     if (this.#isClosed) throw layoutChanged()
 
-    const older = [...this.#seenOutdated].filter((peer) => isMember(this.#deps.membership, peer))
+    const older = [...this.#seenOlder].filter((peer) => isMember(this.#deps.membership, peer))
     const next = { ...this.#state, ...change, older }
-    await this.#deps.clusterTable.write([{ put: layoutRow, value: states.encode(next) }])
+    await this.#deps.clusterTable.write([{ put: layoutRow, value: stateFormat.encode(next) }])
     this.#state = next
     this.#stamp = stampOf(next.layout)
   }
 }
 
-/** Guards a write that does not go through the key's register. Throws QUORUM_UNAVAILABLE. */
+/** Refuses an ordinary write to a key whose writes the voters must agree on. Throws QUORUM_UNAVAILABLE. */
 export function requireNoPolicy(layouts: LayoutStore, key: string): void {
   if (layouts.policyOf(key))
     throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy, which this write would bypass`)

@@ -17,9 +17,11 @@ export type DiskState = 'ok' | 'readonly' | 'missing' | 'failed'
 interface Health {
   state: DiskState
   why?: string
+  /** Calls to the disk do not return. */
+  hangs?: true
 }
 
-const notAnswering: Health = { state: 'failed', why: 'it does not answer' }
+const notAnswering: Health = { state: 'failed', why: 'it does not answer', hangs: true }
 
 export interface DiskDeps {
   host: DiskHost
@@ -43,18 +45,15 @@ export class StoreDisk {
   /** How many bytes this disk is behind its share of the writes (shares.ts). */
   owedBytes = 0
   readonly #hangDetector: HangDetector
-  /** The running check. After a timeout it is resolved, but stays here until the disk answers. */
+  /** The current check. It stays set after its timeout until the disk answers, so that checks do not pile up. */
   #checking: Promise<void> | undefined
   /** Resolves when the running check ends, or after `storeTimes.diskBriefMs`. */
   #checkingBriefly: Promise<void> | undefined
   /** True while the running check has taken longer than `storeTimes.diskBriefMs`. */
   #isCheckLate = false
   #needsProbe = true
-  /**
-   * Set when the disk fails with errors, until it recovers, is moved or goes missing. No probe is made before this
-   * time.
-   */
-  #retryAtMs: number | undefined
+  /** Set when the disk fails with errors, until it recovers, is moved or goes missing. Probes wait for `retryAtMs`. */
+  #failure: { retryAtMs: number } | undefined
   /** The number of consecutive reads that have failed. */
   #readErrors = 0
 
@@ -97,7 +96,7 @@ export class StoreDisk {
       this.place = { ...this.place, path }
       this.files = this.#deps.host.files(this.place)
     }
-    this.#retryAtMs = undefined
+    this.#failure = undefined
     await this.checkAfterError()
   }
 
@@ -176,7 +175,7 @@ export class StoreDisk {
 
     const marker = await host.marker(place.path)
     if (marker?.disk !== place.id) {
-      this.#retryAtMs = undefined
+      this.#failure = undefined
       const why = marker ? 'another disk is at its path' : 'it is not mounted, or its marker file is missing'
       return { state: 'missing', why }
     }
@@ -192,7 +191,7 @@ export class StoreDisk {
     this.volume = await host.volume(place.path)
     if (this.state === 'ok' && !this.#needsProbe) return { state: 'ok' }
 
-    const isTooEarlyToRetry = clock.monotonicMs() < (this.#retryAtMs ?? 0)
+    const isTooEarlyToRetry = clock.monotonicMs() < (this.#failure?.retryAtMs ?? 0)
     if (isTooEarlyToRetry) return this.#health!
 
     this.#needsProbe = false
@@ -210,24 +209,33 @@ export class StoreDisk {
     try {
       await this.#deps.host.probe(this.place)
     } catch (error) {
-      const code = codeOf(error) ?? ''
-      const isDenied = ['EROFS', 'EACCES', 'EPERM'].includes(code)
-      const hasFailedBefore = this.#retryAtMs !== undefined
-      // A file system turns read-only after errors, so a failed disk that is now read-only has not recovered.
-      if (isDenied && !hasFailedBefore) return { state: 'readonly', why: sentenceOf(error) }
-
-      // A full disk is healthy.
-      const isFull = ['ENOSPC', 'EDQUOT'].includes(code)
-      if (!isFull) return this.#failUntilRetry(error)
+      return this.#healthAfterFailedProbe(error)
     }
+    return this.#recover()
+  }
 
-    this.#retryAtMs = undefined
+  #healthAfterFailedProbe(error: unknown): Health {
+    const code = codeOf(error) ?? ''
+
+    // A full disk is healthy.
+    const isFull = ['ENOSPC', 'EDQUOT'].includes(code)
+    if (isFull) return this.#recover()
+
+    // A file system turns read-only after errors, so a failed disk that is now read-only has not recovered.
+    const isDenied = ['EROFS', 'EACCES', 'EPERM'].includes(code)
+    if (isDenied && !this.#failure) return { state: 'readonly', why: sentenceOf(error) }
+
+    return this.#failUntilRetry(error)
+  }
+
+  #recover(): Health {
+    this.#failure = undefined
     return { state: 'ok' }
   }
 
   #failUntilRetry(error: unknown): Health {
     this.#readErrors = 0
-    this.#retryAtMs = this.#deps.clock.monotonicMs() + storeTimes.diskRetryMs
+    this.#failure = { retryAtMs: this.#deps.clock.monotonicMs() + storeTimes.diskRetryMs }
     return healthAfterError(error)
   }
 
@@ -236,7 +244,7 @@ export class StoreDisk {
     this.#health = health
 
     // Reject the calls that are waiting for a disk that hangs.
-    if (health === notAnswering) this.#hangDetector.freeAll()
+    if (health.hangs) this.#hangDetector.freeAll()
     if (health.state !== before) this.#deps.onState(this, before)
   }
 }

@@ -9,7 +9,7 @@ import { chunksOf } from '../../../../base/parallel.ts'
 import { withAncestors } from '../../../map/moved-directories.ts'
 import type { Wanted } from '../../../types.ts'
 import { statsAtOnce } from '../../fs/inspector.ts'
-import { parentOf } from '../../index/file-index.ts'
+import { type IndexEntry, parentOf } from '../../index/file-index.ts'
 import { diskLimits } from '../../limits.ts'
 import type { DiskParts } from '../../parts.ts'
 
@@ -24,34 +24,34 @@ export class DepartedParents {
   readonly #deps: DepartedParentsDeps
   /** The directories in which changes were queued since the last check. */
   readonly #unchecked = new Set<string>()
-  /** The monotonic time at which each directory was first missed. */
+  /** The departed directories, each with the monotonic time at which a check first found it missing. */
   #missedAtMs = new Map<string, number>()
   /**
-   * The directories below which changes are held back. A directory stays here even when the scanner has found its new
-   * path, because the queue still has the old paths then. The next `check`, which runs after the queue's update,
-   * removes it.
+   * The departed directories below which changes are held back. Only `check` changes this set, because the queue has
+   * the old paths until its next update, even if the scanner has already found the rename.
    */
-  readonly #awaited = new Set<string>()
+  readonly #blocking = new Set<string>()
 
   constructor(deps: DepartedParentsDeps) {
     this.#deps = deps
 
+    // `wanted` queues a remote change. `entry` and `forget` write and remove the index entry of a path.
     deps.index.onWrite((change) => {
-      if ('wanted' in change) this.#note(change.wanted)
+      if ('wanted' in change) this.#noteQueued(change.wanted)
       else if ('entry' in change) this.#noteScanned(change.entry.path)
       else if ('forget' in change) this.#noteScanned(change.forget)
     })
   }
 
   get isWaiting(): boolean {
-    return this.#awaited.size > 0
+    return this.#blocking.size > 0
   }
 
   blocks(path: string): boolean {
-    return this.isWaiting && !withAncestors([path]).isDisjointFrom(this.#awaited)
+    return this.isWaiting && !withAncestors([path]).isDisjointFrom(this.#blocking)
   }
 
-  /** Finds the directories to wait for. Call it after updating the queue, while still holding the `turns` lock. */
+  /** Finds the directories to wait for. Call it after updating the queue, under the same lock as that update. */
   async check(options: Abortable): Promise<void> {
     const { index, clock, deletions, isScanned } = this.#deps
 
@@ -59,7 +59,7 @@ export class DepartedParents {
     // Before the first scan, the queue may have changes from before the start.
     const queuedBeforeStart = isScanned() ? [] : index.allWanted()
     for (const wanted of queuedBeforeStart) {
-      this.#note(wanted)
+      this.#noteQueued(wanted)
       await breaks.due(options)
     }
 
@@ -69,15 +69,15 @@ export class DepartedParents {
     this.#unchecked.clear()
 
     // Wait for each departed directory, unless the scanner has already found it deleted or the wait is too long.
-    this.#awaited.clear()
+    this.#blocking.clear()
     for (const [path, atMs] of this.#missedAtMs) {
       const isKnownDeleted = deletions.delayed.has(path)
       const isOverdue = isScanned() && nowMs - atMs >= diskLimits.departedMs
-      if (!isKnownDeleted && !isOverdue) this.#awaited.add(path)
+      if (!isKnownDeleted && !isOverdue) this.#blocking.add(path)
     }
   }
 
-  #note({ path, item }: Wanted): void {
+  #noteQueued({ path, item }: Wanted): void {
     // Only a two-way folder both shares its own moves and applies remote changes.
     if (this.#deps.mode !== 'both') return
 
@@ -96,18 +96,22 @@ export class DepartedParents {
     const departed: string[] = []
 
     for (const chunk of chunksOf(paths, statsAtOnce)) {
-      const entries = chunk
-        .flatMap((path) => index.get(path) ?? [])
-        .filter(({ stat, tag, isMount }) => stat.kind === 'folder' && tag !== undefined && !isMount)
+      const entries = chunk.flatMap((path) => index.get(path) ?? []).filter(isSharedDirectory)
       if (entries.length === 0) continue
 
       const stats = await files.statAll(entries.map(({ path }) => root.at(path)))
       for (const [at, entry] of entries.entries()) {
         const stat = stats[at]
+        // Without a birth time, a directory's fingerprint is *weak*: it may change although the directory is the same.
         if (stat instanceof Error || stat?.isFingerprintWeak) continue
         if (stat?.fingerprint !== entry.stat.fingerprint) departed.push(entry.path)
       }
     }
     return departed
   }
+}
+
+/** True for a directory that is no mount point, and has a version in the shared state (its `tag`). */
+function isSharedDirectory({ stat, tag, isMount }: IndexEntry): boolean {
+  return stat.kind === 'folder' && tag !== undefined && !isMount
 }
