@@ -8,12 +8,15 @@ import { platform } from '../../base/platform.ts'
 import { fileSystemAt } from '../../content/files/system/mounts.ts'
 import { programOutput } from '../../content/store/program-output.ts'
 import type { Home } from './home.ts'
+import { bootId, startOf } from './process-start.ts'
 import { hasPulse } from './pulse.ts'
+
+const unknownStart = ''
 
 export interface ProcessIdentity {
   pid: number
   host: string
-  /** The start time in the system's own format; empty if it is unknown. */
+  /** The start time in the system's own format, or `unknownStart`. */
   started: string
   /** The boot ID of the kernel and the PID namespace, on Linux. */
   boot?: string
@@ -32,7 +35,7 @@ export interface Holder extends ProcessIdentity {
 }
 
 export async function thisProcess(): Promise<ProcessIdentity> {
-  const [started = '', boot, namespace] = await Promise.all([
+  const [started = unknownStart, boot, namespace] = await Promise.all([
     startOf(process.pid),
     bootId(),
     // Only Linux has this link.
@@ -66,17 +69,15 @@ export async function siteOf(home: Home): Promise<string | undefined> {
 export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
   const own = await thisProcess()
 
-  const isSameBoot = own.boot !== undefined && holder.boot === own.boot
-  const hasStartTimes = holder.started !== '' && own.started !== ''
+  const location = locationOf(holder, own)
+  const hasStartTimes = holder.started !== unknownStart && own.started !== unknownStart
   const hasSocket = holder.pulse !== undefined
 
   // Containers on one machine have separate process IDs, but can connect to each other's liveness socket.
-  const isInOtherContainer = isSameBoot && holder.namespace !== own.namespace
-  if (isInOtherContainer) return await answersOnSocket(home, holder)
+  if (location === 'other container') return await answersOnSocket(home, holder)
 
-  // Another host name may mean another machine, whose processes cannot be checked, or this machine under a new name.
-  const mayBeElsewhere = !isSameBoot && holder.host !== own.host
-  if (mayBeElsewhere) {
+  if (location === 'other host name') {
+    // The processes of another machine cannot be checked.
     const isSameMachine = holder.site !== undefined && holder.site === (await siteOf(home))
     if (!isSameMachine) return true
 
@@ -92,6 +93,14 @@ export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
 
   // Without start times, a reused process ID cannot be told from the holder's, so the socket is better evidence.
   return hasSocket ? await answersOnSocket(home, holder) : exists(holder.pid)
+}
+
+/** Where the holder ran. `other host name` may be another machine, or this one under a former name. */
+function locationOf(holder: Holder, own: ProcessIdentity): 'here' | 'other container' | 'other host name' {
+  const isSameBoot = own.boot !== undefined && holder.boot === own.boot
+  if (isSameBoot) return holder.namespace === own.namespace ? 'here' : 'other container'
+
+  return holder.host === own.host ? 'here' : 'other host name'
 }
 
 /** Whether the process with the holder's ID exists, and started when the holder did. */
@@ -117,41 +126,4 @@ function exists(pid: number): boolean {
   } catch (error) {
     return codeOf(error) === 'EPERM'
   }
-}
-
-async function bootId(): Promise<string | undefined> {
-  return (await readProc('sys/kernel/random/boot_id'))?.trim()
-}
-
-async function readProc(path: string): Promise<string | undefined> {
-  if (!platform.hasLinuxCalls) return undefined
-
-  // The process has ended, or is hidden from this user.
-  return await fs.readFile(`/proc/${path}`, 'utf8').catch(() => undefined)
-}
-
-/** The start time of a zombie, a process that has ended. It differs from that of every running process. */
-const zombieStart = ''
-
-/** A process's start time. Undefined if the system does not report it; `zombieStart` for a zombie. */
-export async function startOf(pid: number): Promise<string | undefined> {
-  if (platform.name === 'darwin') {
-    const line = await programOutput('/bin/ps', ['-o', 'state=', '-o', 'lstart=', '-p', String(pid)])
-    const [state, ...time] = line?.trim().split(/\s+/) ?? []
-    if (!state) return undefined
-    return state.startsWith('Z') ? zombieStart : time.join(' ')
-  }
-
-  const [stat, boot] = await Promise.all([readProc(`${pid}/stat`), bootId()])
-  if (stat === undefined || boot === undefined) return undefined
-
-  // Split only after the command name, which may contain spaces and parentheses. The start time is in ticks since boot,
-  // so the boot ID is appended to it.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const state = fields[0]
-  const threads = Number(fields[17])
-  const started = fields[19]
-
-  // A zombie counts as ended only once its other threads are gone, since they may still be writing.
-  return state === 'Z' && threads <= 1 ? zombieStart : `${started}@${boot}`
 }

@@ -8,74 +8,26 @@
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
-import type { LongOptions } from '../../api/operation.ts'
 import type { PeerLinks } from '../../api/operations.ts'
-import { type Abortable, linkedController } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
-import { codeOf } from '../../base/errors.ts'
-import { loggedUnlessAborted } from '../../base/failures.ts'
-import type { Log } from '../../base/log.ts'
-import { Lru } from '../../base/lru.ts'
-import type { Random } from '../../base/random.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
-import { resolvePath } from '../../content/files/read/resolve.ts'
-import type { Pins } from '../../content/pins/pins.ts'
-import type { Store } from '../../content/store/open.ts'
 import { hasTicket } from '../../core/input/pasted-message.ts'
-import { normalizeRef } from '../../core/input/pasted-ref.ts'
-import { limits } from '../../core/limits.ts'
-import { lastName, parseRef, type Ref } from '../../core/ref.ts'
 import type { Reason } from '../../core/roots.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { decodeGuestTicket, encodeGuestTicket } from '../../network/p2p/door/ticket.ts'
 import { NodeError } from '../home/errors.ts'
-import type { Online } from '../node/online.ts'
-import type { Operations } from '../operations/in-flight.ts'
-import type { Reading } from '../operations/reading.ts'
-import type { Issued, TicketTerms } from '../tickets/owner/issue.ts'
 import { linkTimes } from './limits.ts'
+import { LinkContent } from './link-content.ts'
+import { draftLink, type LinkOptions } from './link-draft.ts'
 import { gatewayBase, infoOf } from './link-info.ts'
-import { hashed, keyOf, type Link, LinkTable, newSecret, requireTerms } from './link-table.ts'
+import { type Link, LinkTable } from './link-table.ts'
+import { LinkTargets, rootNameOf } from './link-targets.ts'
+import { LinkVisits } from './link-visits.ts'
+import type { LinksDeps } from './links-deps.ts'
 import { PasswordGate } from './password-gate.ts'
-import type { Base, LinkReachability } from './reachability.ts'
-import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
-import { SourceLookup } from './source.ts'
+import type { Base } from './reachability.ts'
+import { inboxLimits, Receiving, type SentFile } from './receiving.ts'
+import type { SourceLookup } from './source.ts'
 import { webBase } from './web.ts'
-
-export interface LinksDeps extends ReceivingDeps {
-  log: Log
-  store: Pick<Store, 'table' | 'pins'>
-  reading: Pick<Reading, 'run'>
-  operations: Operations
-  needOnline: () => Online
-  tickets: {
-    issue(terms: TicketTerms, options: Abortable): Promise<Issued>
-    /** Ends a running `send`. False if none has this secret. */
-    revoke(secret: string): boolean
-  }
-  /** Determines the base URL of links, and who can reach it. */
-  opening: LinkReachability
-  /** While the peer is online, provides the open folders, the labels of pins and the proof of elapsed time. */
-  peer: {
-    readonly online:
-      | { components: { pins: Pick<Pins, 'status' | 'passed'> }; folders?: Pick<AllFolders, 'all'> | undefined }
-      | undefined
-  }
-  clock: Clock
-  random: Random
-}
-
-type LinkOptions = NonNullable<Parameters<PeerLinks['create']>[1]>
-
-/** What a link's REF resolves to now. */
-interface FetchedContent {
-  shown: CID
-  isFolder: boolean
-  /** The REF names a pin. */
-  isPinned: boolean
-  /** The content is in a private folder. */
-  isPrivate: boolean
-}
 
 export class Links extends WakeableWorker implements PeerLinks {
   readonly name = 'links'
@@ -83,10 +35,9 @@ export class Links extends WakeableWorker implements PeerLinks {
   readonly #deps: LinksDeps
   readonly #table: LinkTable
   readonly #receiving: Receiving
-  /** The abort controllers of the requests in progress, by the link's secret. */
-  readonly #requestsBySecret = new Map<string, Set<AbortController>>()
-  /** Recently resolved CIDs of links that follow a name or folder, by secret. */
-  readonly #recentLookups = new Lru<string, { cid: CID; untilMs: number; wasOpen: boolean }>(limits.linksMax)
+  readonly #targets: LinkTargets
+  readonly #content: LinkContent
+  readonly #visits: LinkVisits
   /** The secrets of links that are being removed, and may still be in the table. */
   readonly #secretsBeingRemoved = new Set<string>()
 
@@ -96,18 +47,23 @@ export class Links extends WakeableWorker implements PeerLinks {
     this.passwords = new PasswordGate(deps)
     this.#table = new LinkTable(deps.store.table('links'))
     this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#table.put(link) })
+
+    const stored = { table: this.#table, find: (secret: string) => this.find(secret) }
+    this.#targets = new LinkTargets(deps, stored)
+    this.#content = new LinkContent(deps, stored, this.#targets)
+    this.#visits = new LinkVisits(deps, stored, this.#targets)
   }
 
   create: PeerLinks['create'] = (ref, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      const { opening } = this.#deps
-      const draft = await this.#draft(ref, options)
+      const { opening: reachability, clock, random } = this.#deps
+      const draft = await draftLink({ clock, random, activeLinkCount: () => this.#active().length }, ref, options)
 
-      // Find the start of the link's URL first. That throws if nobody could open the link. A `web` link is reached
-      // through a hub, and any other through this machine's gateway, which a link with a ticket can do without.
+      // Find the start of the link's URL first, because that throws if nobody could open the link. A `web` link is
+      // served through a hub. Any other needs this machine's gateway, unless a ticket gives access to it.
       const hubBase = options.web ? await webBase(this.#deps, { signal }) : undefined
-      const usesGateway = !hubBase && (!options.ticket || opening.hasGateway)
-      const base = usesGateway ? await opening.base({ signal }) : hubBase
+      const usesGateway = !hubBase && (!options.ticket || reachability.hasGateway)
+      const base = usesGateway ? await reachability.base({ signal }) : hubBase
 
       try {
         const web = hubBase && { url: hubBase.url, opens: hubBase.opens }
@@ -121,50 +77,6 @@ export class Links extends WakeableWorker implements PeerLinks {
       }
     })
 
-  /** Checks the options, and returns a link that has no content yet. */
-  async #draft(
-    ref: string,
-    { password, name, asItIsNow = false, upload, maxSize, ...options }: LinkOptions,
-  ): Promise<Link> {
-    const { clock, random } = this.#deps
-    const madeMs = Math.floor(clock.nowMs())
-    const defaultExpiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined
-    const { expiresMs = defaultExpiresMs } = options
-
-    const isFixedUpload = upload && asItIsNow
-    const isLimitedDownload = !upload && maxSize !== undefined
-    if (isFixedUpload || isLimitedDownload)
-      throw new NodeError(
-        'REQUEST_INVALID',
-        'only an upload link has a size limit, and only a download link can be fixed to the current content',
-      )
-    requireTerms({ expiresMs, password }, madeMs)
-    if ([ref, name ?? ''].some((text) => text.length > limits.refCharactersMax))
-      throw new NodeError('REQUEST_INVALID', `a REF or a name can have at most ${limits.refCharactersMax} characters`)
-    if (this.#active().length >= limits.linksMax)
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
-      )
-
-    return {
-      secret: newSecret(random),
-      ref,
-      name: name ?? defaultNameOf(ref),
-      isFolder: true,
-      shown: undefined,
-      follows: !upload && !asItIsNow && !parseCidRef(ref),
-      madeMs,
-      expiresMs,
-      inbox: undefined,
-      source: undefined,
-      wasGone: undefined,
-      web: undefined,
-      ticket: undefined,
-      password: password === undefined ? undefined : await hashed(password, random),
-    }
-  }
-
   /** Stores a new link with its content, or with the directory that receives its uploads. */
   async #store(
     link: Link,
@@ -177,7 +89,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       return made
     }
 
-    return await this.#fetch(link, { signal, onProgress }, async ({ isPinned, isPrivate, ...content }) => {
+    return await this.#content.fetch(link, { signal, onProgress }, async ({ isPinned, isPrivate, ...content }) => {
       // Skip the label for private content: looking it up would reveal the CID to other members.
       let { name } = link
       if (!name && !isPrivate) name = await this.#labelOf(content.shown, { signal })
@@ -201,41 +113,27 @@ export class Links extends WakeableWorker implements PeerLinks {
     return infoOf(link, base)
   }
 
-  list: PeerLinks['list'] = (options = {}) => {
-    // A generator function has its own `this`, so take what it needs from this object beforehand.
-    const { operations, opening } = this.#deps
-    const activeLinks = () => this.#active()
-    const receiving = this.#receiving
-    const isTargetGone = this.#isTargetGone.bind(this)
-    const needsLookup = (link: Link): boolean => this.#needsFolderLookup(link)
+  list: PeerLinks['list'] = (options = {}) => this.#deps.operations.stream(options, (signal) => this.#list(signal))
 
-    return operations.stream(options, async function* (signal) {
-      const all = activeLinks()
-      if (all.length === 0) return
+  async *#list(signal: AbortSignal): AsyncGenerator<LinkInfo> {
+    const all = this.#active()
+    if (all.length === 0) return
 
-      const base = await gatewayBase(opening, all, { signal })
-      const existingFolderIds = all.some(needsLookup) ? await receiving.folderIds(signal) : undefined
+    const base = await gatewayBase(this.#deps.opening, all, { signal })
+    const needsFolderIds = all.some((link) => this.#targets.needsFolderLookup(link))
+    const existingFolderIds = needsFolderIds ? await this.#receiving.folderIds(signal) : undefined
 
-      for (const link of all) {
-        const { upload, ...info } = infoOf(link, link.web ?? base)
-        const isClosed = hasLostInbox(link, existingFolderIds)
-        const gone = await isTargetGone(link, existingFolderIds, { signal })
+    for (const link of all) {
+      const { upload, ...info } = infoOf(link, link.web ?? base)
+      const isClosed = hasLostInbox(link, existingFolderIds)
+      const gone = await this.#targets.isTargetGone(link, existingFolderIds, { signal })
 
-        yield {
-          ...info,
-          ...(gone && { gone }),
-          ...(upload && { upload: isClosed ? { ...upload, closed: true } : upload }),
-        }
+      yield {
+        ...info,
+        ...(gone && { gone }),
+        ...(upload && { upload: isClosed ? { ...upload, closed: true } : upload }),
       }
-    })
-  }
-
-  /** Whether listing this link requires asking which folders still exist. */
-  #needsFolderLookup(link: Link): boolean {
-    if (link.inbox !== undefined || link.wasGone === true) return true
-
-    const followsFolder = link.follows && Boolean(link.source?.folderIds)
-    return followsFolder && !this.#isFolderOpen(link)
+    }
   }
 
   remove: PeerLinks['remove'] = (link, options = {}) =>
@@ -272,47 +170,8 @@ export class Links extends WakeableWorker implements PeerLinks {
    * Runs `work` for a visitor of a link, with a signal that also aborts when the link expires, or when the link or its
    * folder is removed.
    */
-  async whileOpen<T>(link: Link, { signal }: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const { clock } = this.#deps
-    const { secret, expiresMs } = link
-    const { controller, detach } = linkedController(signal)
-    const end = () => controller.abort(new NodeError('LINK_ENDED', 'this link has ended'))
-    const cancel = expiresMs === undefined ? () => {} : clock.timer(expiresMs - clock.nowMs(), end)
-
-    const requests = this.#requestsBySecret.get(secret) ?? new Set()
-    this.#requestsBySecret.set(secret, requests.add(controller))
-    const stopWatching = this.#watchFolder(link, end, controller)
-
-    try {
-      return await work(controller.signal)
-    } finally {
-      cancel()
-      stopWatching()
-      detach()
-      requests.delete(controller)
-      if (requests.size === 0) this.#requestsBySecret.delete(secret)
-    }
-  }
-
-  /** Calls `onGone` if the folder that a link follows is removed. Returns a function that stops watching. */
-  #watchFolder({ secret, follows }: Link, onGone: () => void, { signal }: Abortable): () => void {
-    if (!follows) return () => {}
-
-    const { clock } = this.#deps
-    const check = (): void => {
-      cancel = clock.timer(linkTimes.freshMs, check)
-
-      // Read the link again, because its folder may have been renamed.
-      const link = this.find(secret)
-      if (!link?.source?.folderIds || this.#isFolderOpen(link)) return
-
-      this.shownBy(link, { signal }).catch((error: unknown) => {
-        if (codeOf(error) === 'REF_NOT_FOUND') onGone()
-      })
-    }
-
-    let cancel = clock.timer(linkTimes.freshMs, check)
-    return () => cancel()
+  whileOpen<T>(link: Link, options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#visits.run(link, options, work)
   }
 
   /** Puts a file into the directory of an upload link; see Receiving. */
@@ -323,63 +182,8 @@ export class Links extends WakeableWorker implements PeerLinks {
   }
 
   /** The link's current CID, or the last known one if resolving fails. Throws if the target no longer exists. */
-  async shownBy(link: Link, options: Abortable): Promise<CID> {
-    if (!link.follows) return link.shown!
-
-    const { reading, clock } = this.#deps
-    const nowMs = clock.monotonicMs()
-    const cached = this.#recentLookups.get(link.secret)
-    // A folder that has closed since the last lookup may have been removed.
-    const isFresh = cached && cached.untilMs > nowMs && (!cached.wasOpen || this.#isFolderOpen(link))
-    if (isFresh) return cached.cid
-
-    const { restrict } = this.#lookupFor(link)
-    const cid = await reading
-      .run(link.ref, 'link', { ...options, restrict }, async (content, resolved, signal) => {
-        return (await resolvePath(content, resolved, { signal })).cid
-      })
-      .catch((error: unknown) => this.#lastShownOrThrow(link, error, options))
-
-    this.#recentLookups.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs, wasOpen: this.#isFolderOpen(link) })
-    return cid
-  }
-
-  /** After a failed lookup, a link keeps showing its last content, unless its target is known to be gone. */
-  async #lastShownOrThrow(link: Link, error: unknown, { signal }: Abortable): Promise<CID> {
-    signal?.throwIfAborted()
-
-    if (isGone(error)) {
-      await this.#storeFindings(link, { wasGone: true })
-      throw error
-    }
-    if (link.wasGone) throw error
-
-    return link.shown!
-  }
-
-  #isFolderOpen({ source }: Link): boolean {
-    const folderIds = source?.folderIds
-    if (!folderIds) return false
-
-    const open = this.#deps.peer.online?.folders?.all() ?? []
-    return open.some(({ ids, access }) => access !== 'none' && ids.some((id) => folderIds.includes(id)))
-  }
-
-  /**
-   * True if visitors are told that the target does not exist. A link is looked up only if it was gone before, or its
-   * folder is not among `existingFolderIds`. Without that set, the last lookup decides.
-   */
-  async #isTargetGone(
-    link: Link,
-    existingFolderIds: ReadonlySet<string> | undefined,
-    options: Abortable,
-  ): Promise<boolean> {
-    if (!existingFolderIds) return link.wasGone === true
-
-    const lacksFolder = link.source?.folderIds?.every((id) => !existingFolderIds.has(id))
-    if (!lacksFolder && !link.wasGone) return false
-
-    return await this.shownBy(link, options).then(() => false, isGone)
+  shownBy(link: Link, options: Abortable): Promise<CID> {
+    return this.#targets.shownBy(link, options)
   }
 
   status(): string {
@@ -395,8 +199,11 @@ export class Links extends WakeableWorker implements PeerLinks {
       const link = this.#table.get(secret)
       if (!link) continue
 
-      if (this.#hasEnded(link, this.#provenNowMs(link))) await this.#end(link, { kind: 'expired' })
-      else if (link.follows && !this.#hasEnded(link)) await this.#updateContent(link, signal)
+      // Expiry by the local clock only disables a link. Its content may be stored nowhere else and the clock may have
+      // jumped forward, so the link is deleted only once its lifetime has certainly passed.
+      const hasCertainlyEnded = this.#hasEnded(link, this.#provenNowMs(link))
+      if (hasCertainlyEnded) await this.#end(link, { kind: 'expired' })
+      else if (link.follows && !this.#hasEnded(link)) await this.#content.update(link, signal)
     }
 
     const expiryTimes = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
@@ -404,10 +211,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     return { next: 'later', delayMs: Math.max(nextMs, 0) }
   }
 
-  /**
-   * A time that has certainly passed, even if the clock has jumped forward. Expiry by the local clock only disables a
-   * link. Its content may be stored nowhere else, so the link is deleted only once it has expired by this time too.
-   */
+  /** A time that has certainly been reached, even if the clock has jumped forward during the life of the link. */
   #provenNowMs({ madeMs, expiresMs = madeMs }: Link): number {
     // While the peer is offline, no time is proven.
     const provenTime = this.#deps.peer.online?.components.pins.passed
@@ -419,92 +223,9 @@ export class Links extends WakeableWorker implements PeerLinks {
     return cutoffMs + lifetimeMs
   }
 
-  /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
-  async #updateContent(link: Link, signal: AbortSignal): Promise<void> {
-    // A new link may get its ticket meanwhile.
-    const following = this.#fetch(link, { signal }, async ({ shown, isFolder }) => ({
-      ...link,
-      ticket: this.find(link.secret)?.ticket,
-      shown,
-      isFolder,
-    }))
-    const noteIfGone = async (error: unknown): Promise<void> => {
-      if (!isGone(error)) throw error
-      await this.#storeFindings(link, { wasGone: true })
-    }
-
-    await following.catch(noteIfGone).catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
-  }
-
-  /**
-   * Fetches the current content of a new or existing link. `linkFor` builds the link that shows this content. That link
-   * and the root that protects the content are then stored together.
-   */
-  #fetch(before: Link, options: LongOptions, linkFor: (found: FetchedContent) => Promise<Link>): Promise<Link> {
-    const { reading, store } = this.#deps
-    const { secret, ref, shown } = before
-    const isNew = !shown
-
-    // An existing link may resolve only to the folder or name that it was made for. A new one takes what is found.
-    const stored = isNew ? undefined : this.#table.get(secret)
-    const lookup = this.#lookupFor(stored)
-
-    return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
-      // `doubt` is set if members that did not answer may have that folder or name.
-      if (!isNew && resolved.doubt) throw resolved.doubt
-      await this.#storeFindings(before, { source: lookup.found })
-
-      const { cid, type } = await resolvePath(content, resolved, { signal })
-      if (type !== 'file' && type !== 'directory')
-        throw new NodeError(
-          'REQUEST_INVALID',
-          `'${ref}' is neither a file nor a directory, so it cannot be shared with a link`,
-        )
-
-      // A private folder has a store of its own.
-      const { pins } = resolved.space?.store ?? store
-      const isAlreadyKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
-      if (!isAlreadyKept) await content.fetchDag(cid, { signal })
-
-      const isPinned = resolved.isPinned === true
-      const isPrivate = resolved.space !== undefined
-      const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
-
-      // Store new content, except that a link that was removed meanwhile must not come back.
-      if (!isAlreadyKept && (isNew || this.find(secret))) {
-        const rows = this.#table.storing({ ...link, source: lookup.found, wasGone: undefined })
-        await pins.keep(rootNameOf(link), cid, { rows })
-      }
-
-      // The target exists, even if an earlier lookup found it gone and its content is the same as before.
-      await this.#storeFindings(before, { wasGone: undefined })
-
-      return link
-    })
-  }
-
   /** Restricts a lookup of the link's REF to the folder or name that the link was made for. */
   restrictionOf(link: Link): SourceLookup['restrict'] {
-    return this.#lookupFor(link).restrict
-  }
-
-  #lookupFor(link: Link | undefined): SourceLookup {
-    const { needFolders, store } = this.#deps
-
-    return new SourceLookup(needFolders, link && { ...link, kept: store.pins.kept(rootNameOf(link)) })
-  }
-
-  /** Stores what a lookup has found out, if that is new. */
-  async #storeFindings(
-    { secret, ref }: Pick<Link, 'secret' | 'ref'>,
-    found: Partial<Pick<Link, 'source' | 'wasGone'>>,
-  ): Promise<void> {
-    const link = this.find(secret)
-    if (link?.ref !== ref) return
-
-    const next = { ...link, ...found }
-    const isNew = next.wasGone !== link.wasGone || JSON.stringify(next.source) !== JSON.stringify(link.source)
-    if (isNew) await this.#table.put(next)
+    return this.#targets.lookupFor(link).restrict
   }
 
   /** The label of the pin with this CID; empty if there is none. */
@@ -522,8 +243,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       this.#secretsBeingRemoved.delete(link.secret)
     }
 
-    const ended = new NodeError('LINK_ENDED', 'this link has ended')
-    for (const controller of this.#requestsBySecret.get(link.secret) ?? []) controller.abort(ended)
+    this.#visits.abortAll(link.secret)
   }
 
   #active(): Link[] {
@@ -537,33 +257,8 @@ export class Links extends WakeableWorker implements PeerLinks {
   }
 }
 
-/** The name of the store root that protects a link's content from garbage collection. */
-function rootNameOf({ secret }: Pick<Link, 'secret'>): string {
-  return `link/${keyOf(secret)}`
-}
-
 /** True for an upload link whose folder is known not to exist any more. */
 function hasLostInbox({ inbox }: Link, existingFolderIds: ReadonlySet<string> | undefined): boolean {
   if (!inbox || !existingFolderIds) return false
   return !existingFolderIds.has(inbox.folderId)
-}
-
-/** True if the lookup established that the target does not exist, as opposed to failing. */
-function isGone(error: unknown): boolean {
-  return ['REF_NOT_FOUND', 'PATH_NOT_FOUND'].includes(codeOf(error) ?? '')
-}
-
-function defaultNameOf(ref: string): string {
-  const isBareCid = parseCidRef(ref)?.path.length === 0
-  return isBareCid ? '' : lastName(ref)
-}
-
-/** Parses a REF that contains a CID. Undefined for a REF that needs a lookup, such as a name. */
-function parseCidRef(ref: string): Ref | undefined {
-  try {
-    return parseRef(normalizeRef(ref))
-  } catch (error) {
-    if (codeOf(error) === 'REF_INVALID') return undefined
-    throw error
-  }
 }

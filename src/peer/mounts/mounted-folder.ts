@@ -4,8 +4,6 @@
 
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { CID } from 'multiformats/cid'
-import { withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
@@ -16,12 +14,9 @@ import { WorkerLoop } from '../../base/worker.ts'
 import type { Lease } from '../../core/ports.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { GitRepairer } from '../../folders/git/repairer.ts'
-import { rulesInForce } from '../../folders/ignore/in-force.ts'
-import { allSystemFiles } from '../../folders/ignore/system-files.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { StateLookup } from '../../folders/state/lookup.ts'
-import type { SharedRuleFile } from '../../folders/types.ts'
 import { mountLimits } from '../fuse/limits.ts'
 import type { NamedEntry, PeerCalls, Pending } from '../fuse/protocol.ts'
 import { writable } from '../operations/folders/files.ts'
@@ -29,6 +24,7 @@ import type { Operations } from '../operations/in-flight.ts'
 import { commitChanges } from './commit.ts'
 import { MountContent } from './content.ts'
 import { locate } from './locate.ts'
+import { MountRules } from './mount-rules.ts'
 import { storeStaged } from './store-staged.ts'
 import { patienceFor, roomOf, type SurroundingsDeps } from './surroundings.ts'
 import { lookUp, pagesOf, type Tree } from './tree.ts'
@@ -63,14 +59,14 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly #listings = new Lru<number, AsyncGenerator<NamedEntry[]>>(mountLimits.workers)
   #lastCursor = 0
   #watched: { folder: OpenFolder; lookup: StateLookup; stop: () => void } | undefined
-  /** The ignore files as last read, so that they need not be fetched again while their holders are offline. */
-  #ruleFiles: { cid: CID; content: Uint8Array }[] = []
+  readonly #rules: MountRules
   /** Protects the content from garbage collection between `store` and `commit`. */
   #uncommittedContent: { folder: OpenFolder; lease: Lease } | undefined
 
   constructor(deps: MountedFolderDeps, options: MountedFolderOptions) {
     this.#deps = deps
     this.#options = options
+    this.#rules = new MountRules(deps.clock)
     this.#content = new MountContent({ ...deps, patienceFor: (folder) => patienceFor(deps, folder) })
   }
 
@@ -104,16 +100,8 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     this.#run((folder) => locate(this.#treeOf(folder), directories))
 
   readonly rules: PeerCalls['rules'] = () =>
-    this.#run(async (folder, signal) => {
-      const saved = (cid: CID): Uint8Array | undefined => this.#ruleFiles.find((file) => file.cid.equals(cid))?.content
-      const { lookup } = this.#watched!
-      const read = (signal: AbortSignal): Promise<SharedRuleFile[]> => lookup.ruleFiles({ signal, saved })
-      const { clock } = this.#deps
-      const files = await withDeadline(clock, mountLimits.rulesMs, 'fetching the ignore rules', read, { signal })
-
-      this.#rememberRuleFiles(files)
-      return ignoreRulesOf(folder, files)
-    })
+    // `#run` has begun to watch the folder before it calls this function.
+    this.#run((folder, signal) => this.#rules.read(folder, this.#watched!.lookup, signal))
 
   readonly store: PeerCalls['store'] = (contents) =>
     this.#run(async (folder, signal) => {
@@ -121,6 +109,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       writable(folder).requireRunning()
       this.#releaseUncommittedContent()
 
+      // The lease ends with this call, unless `stack.move()` below takes it off the stack.
       using stack = new DisposableStack()
       const lease = stack.use(folder.store.lease('changes of a mount'))
       await using writer = folder.store.writer(lease)
@@ -144,32 +133,35 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       return results
     })
 
-  readonly commit: PeerCalls['commit'] = (changes) =>
-    this.#run(({ options: { id } }, signal) =>
-      this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
-        this.#requireSameFolder(folder, id)
-        return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
-      }),
-    ).finally(() => this.#releaseUncommittedContent())
+  readonly commit: PeerCalls['commit'] = (changes) => {
+    const committing = this.#run((folder, signal) => this.#commit(changes, folder.options.id, signal))
+    return committing.finally(() => this.#releaseUncommittedContent())
+  }
+
+  /** `write` waits for earlier changes, so the folder that it passes on may no longer be the one with `folderId`. */
+  #commit(changes: Parameters<PeerCalls['commit']>[0], folderId: string, signal: AbortSignal) {
+    return this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
+      this.#requireSameFolder(folder, folderId)
+      return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
+    })
+  }
 
   readonly rename: PeerCalls['rename'] = ({ from, to }) =>
     rename(join(this.#options.path, from), join(this.#options.path, to))
+
   readonly report: PeerCalls['report'] = async (pending) => this.#options.onPending(pending)
-  readonly failed: PeerCalls['failed'] = async ({ task, code, message }) =>
-    logged(this.#deps.log, task)(Object.assign(new Error(message), { code }))
+
+  /** Logs and counts a failure of the child process like one of this process. */
+  readonly failed: PeerCalls['failed'] = async ({ task, code, message }) => {
+    const logFailure = logged(this.#deps.log, task)
+    logFailure(Object.assign(new Error(message), { code }))
+  }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ended.abort()
     this.#watched?.stop()
     this.#releaseUncommittedContent()
     await this.#content[Symbol.asyncDispose]()
-  }
-
-  #rememberRuleFiles(files: readonly SharedRuleFile[]): void {
-    this.#ruleFiles = []
-    for (const { cid, content } of files) {
-      if (!(content instanceof Error)) this.#ruleFiles.push({ cid, content })
-    }
   }
 
   /**
@@ -228,20 +220,16 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     const lookup = new StateLookup(folder.state, folder.options.id, { isComplete: true })
     this.#watched = { folder, lookup, stop: stopAll }
 
-    // Repair the Git repositories in the folder, unless it has a directory on disk and so runs its own repairer.
-    if (folder.options.path !== undefined || this.#treeOf(folder).isFrozen) return
+    // A folder with a directory on disk repairs its Git repositories itself.
+    const needsGitRepairs = folder.options.path === undefined && !this.#treeOf(folder).isFrozen
+    if (needsGitRepairs) stops.push(...this.#startGitRepairs(folder, name))
+  }
 
+  /** The repairs run until the folder closes. Returns the functions that stop them earlier. */
+  #startGitRepairs(folder: OpenFolder, name: string): (() => void)[] {
     const repairs = new WorkerLoop({ ...this.#deps, activity: folder.activity, worker: new GitRepairer(folder, name) })
     const stopRepairs = (): void => void repairs.stop()
     repairs.start()
-    stops.push(stopRepairs, folder.onClose(stopRepairs))
+    return [stopRepairs, folder.onClose(stopRepairs)]
   }
-}
-
-/** The rules of the folder's ignore files. If the folder shares system files, a last rule says so. */
-function ignoreRulesOf(folder: OpenFolder, files: readonly SharedRuleFile[]): Awaited<ReturnType<PeerCalls['rules']>> {
-  const rules = files.flatMap((shared) =>
-    rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }),
-  )
-  return folder.options.skipsSystemFiles ? rules : [...rules, allSystemFiles]
 }

@@ -11,22 +11,16 @@ import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { Seen } from '../../../content/files/read/dag.ts'
-import { linksOf } from '../../../content/files/unixfs/links.ts'
-import type { GroupState } from '../../../content/pins/verdict.ts'
-import { isAwaitingCopy } from '../../../content/pins/verdict.ts'
-import { codecs, impliedBytes } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
-import { includes } from '../../../folders/map/join.ts'
 import type { State } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { readState } from '../../../folders/state/state.ts'
 import type { Remainder } from '../../operations/barrier.ts'
+import { blockLevels, levelOfContent, type RatedGroup } from './block-levels.ts'
 import { findingOf, RiskTally } from './decide.ts'
 import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
 import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from './exposure.ts'
-import type { Patience } from './patience.ts'
+import { surveyPatiently } from './patient-survey.ts'
 
 export interface FolderCheck extends Check {
   clock: Clock
@@ -36,9 +30,6 @@ export interface FolderCheck extends Check {
   /** True if a member runs a potluck version without groups. Folders are then replicated whole. */
   hasOutdatedMembers: boolean
 }
-
-/** A group with its level, and the obstacles that keep it from being proven. */
-type RatedGroup = GroupState & Exposure
 
 /** Reports a directory whose scan failed or has not finished. Files that a scan skips have their own findings. */
 export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFinding[] {
@@ -95,17 +86,22 @@ async function riskByFile(
   { cid, state, groups, overall }: Survey,
   check: FolderCheck,
 ): Promise<RiskFinding[]> {
-  const levelOf = await blockLevels(folder, groups, check)
-  // A file is no safer than the file list: if that is lost, no file can be found.
-  const listLevel = safestIndexLevel(groups) ?? levelOf(cid)
+  const levelOfBlock = await blockLevels(folder, groups, check)
+
+  // A file is no safer than the file list, which is rated by its safest index group, or else by its root block.
+  const listLevel = safestIndexLevel(groups) ?? levelOfBlock(cid)
   const obstacles = distinct([...overall.obstacles, ...leanMachines(folder, check)])
   const lastSeenMs = othersOfflineSinceMs(folder, overall.obstacles, check)
 
   const files = new RiskTally('files')
   const versions = new RiskTally('versions')
   for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
-    const blockLevel = listLevel === levels.loss ? listLevel : await levelOfContent(folder, entry.cid, levelOf, check)
-    const worstLevel = Math.max(listLevel, blockLevel) as Level
+    let worstLevel = listLevel
+    if (listLevel !== levels.loss) {
+      const contentLevel = await levelOfContent(folder, entry.cid, levelOfBlock, check)
+      worstLevel = Math.max(listLevel, contentLevel) as Level
+    }
+
     // `unknown` becomes `loss` if the file was written after all other machines had gone offline.
     const level = levelOfWrite(worstLevel, { atMs: entry.atMs, lastSeenMs })
 
@@ -116,7 +112,7 @@ async function riskByFile(
 
   // Even if no file is at risk, report missing proof as unknown changes. An unproven group may hold renames and
   // deletions, or files of a state that has not been merged here.
-  const isProven = overall.level === levels.proven && levelOf(cid) === levels.proven
+  const isProven = overall.level === levels.proven && levelOfBlock(cid) === levels.proven
   if (isProven || found.length > 0) return found
 
   return [findingOf('changes', 'unknown', { obstacles })]
@@ -128,91 +124,6 @@ function safestIndexLevel(groups: readonly RatedGroup[]): Level | undefined {
   return indexLevels.length > 0 ? (Math.min(...indexLevels) as Level) : undefined
 }
 
-/**
- * Waits, for a limited time, until the groups cover `state` or a later state, and then until each group has been seen
- * with a proven copy once.
- */
-async function surveyPatiently(
-  folder: OpenFolder,
-  state: State,
-  check: Check,
-  pollUntil: Patience,
-): Promise<{ states: GroupState[]; isComplete: boolean }> {
-  const { set } = folder.replication
-  await set.load(check)
-
-  const isGrouped = await pollUntil(async () => {
-    for (const root of await set.groupedStates(check)) {
-      const grouped = await readState(folder.state.reader, root, check)
-      if (includes(grouped, state)) return true
-    }
-    return false
-  })
-
-  const survey = await set.survey(check)
-  const groupsByKey = new Map(survey.states.map((group) => [group.key, group]))
-  const isAwaited = (group: GroupState | undefined): boolean =>
-    group !== undefined && group.pin?.group.blocks !== 0 && isAwaitingCopy(group, check.self)
-
-  await pollUntil(async () => {
-    for (const fresh of await set.states(check)) {
-      if (isAwaited(groupsByKey.get(fresh.key))) groupsByKey.set(fresh.key, fresh)
-    }
-    return !groupsByKey.values().some(isAwaited)
-  })
-
-  // The survey is incomplete if a newer write is in no group yet. It is enough that the groups cover `state`, provided
-  // that the survey has missed no group and none lacks blocks (`isIntact`).
-  const coversState = isGrouped && survey.isIntact
-  return { states: [...groupsByKey.values()], isComplete: survey.isComplete || coversState }
-}
-
-/** Returns a function that gives a block's risk level: the level of the safest group that lists the block. */
-async function blockLevels(folder: OpenFolder, groups: RatedGroup[], check: Check): Promise<(cid: CID) => Level> {
-  const groupedBlocks = await folder.replication.set.levels(groups, check)
-  const isAboutThisMachine = isOnlyThisMachine(check)
-  // A block in no group is not replicated. That is a certain loss only for this machine, and if all groups are known.
-  const levelIfUngrouped = isAboutThisMachine && groupedBlocks.isComplete ? levels.loss : levels.unknown
-
-  return (cid) => {
-    if (impliedBytes(cid)) return levels.proven
-
-    const level = (groupedBlocks.levelOf(cid) as Level | undefined) ?? levelIfUngrouped
-    if (level === levels.proven || !isAboutThisMachine) return level
-
-    // A block that is not here is not lost with this machine.
-    return groupedBlocks.isHere(cid) ? level : levels.proven
-  }
-}
-
-/** The worst level among the blocks of a file. */
-async function levelOfContent(
-  { replication, state }: OpenFolder,
-  root: CID,
-  levelOf: (cid: CID) => Level,
-  { signal }: Check,
-): Promise<Level> {
-  const toVisit = [root]
-  const seen = new Seen()
-  let worst: number = levels.proven
-
-  // A block that cannot be read is no error here, unless the check was aborted.
-  const ignoreUnlessAborted = (): void => signal.throwIfAborted()
-
-  for (let cid = toVisit.pop(); cid && worst < levels.loss; cid = toVisit.pop()) {
-    worst = Math.max(worst, levelOf(cid))
-    if (cid.code === codecs.raw || !seen.add(cid)) continue
-
-    // Probe first, because fetching a block that no member has would wait until the timeout.
-    const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0
-    const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(ignoreUnlessAborted)
-    if (block) toVisit.push(...linksOf(block))
-    else worst = Math.max(worst, levels.unknown)
-  }
-
-  return worst as Level
-}
-
 /** The surviving machines that keep the folder lean, only as files, which do not count as a proven copy. */
 function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): Obstacle[] {
   const machines = [...others, { peer: self, keeps: state.roots.keeps }]
@@ -221,12 +132,18 @@ function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): 
   return lean.map(({ peer }) => ({ reason: 'lean', peerId: peer }))
 }
 
+/** An `othersOfflineSinceMs` that no write is later than. */
+const notOffline = Number.POSITIVE_INFINITY
+
 /**
- * When the last other machine that could have a copy went offline. Returns Infinity, so that no write counts as later,
- * if one is online, if the time is unknown, or if the report is not about this machine alone.
+ * When the last other machine that could have a copy went offline. `notOffline` if one is online, if the time is
+ * unknown, or if the report is not about this machine alone.
  */
 function othersOfflineSinceMs({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
-  if (!isOnlyThisMachine(check) || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
+  if (!isOnlyThisMachine(check)) return notOffline
+
+  const doAllNameAMachine = obstacles.every(({ peerId }) => peerId)
+  if (!doAllNameAMachine) return notOffline
 
   // A holder that is `full` had no room, and so has no copy.
   const assigned = obstacles.filter(({ reason }) => reason !== 'full').map(({ peerId }) => peerId!)
@@ -234,5 +151,5 @@ function othersOfflineSinceMs({ others }: OpenFolder, obstacles: readonly Obstac
   const awayMs = Math.min(...candidates.map(check.awayMs))
 
   const areAllAway = awayMs > 0 && Number.isFinite(awayMs)
-  return areAllAway ? check.clock.nowMs() - awayMs : Number.POSITIVE_INFINITY
+  return areAllAway ? check.clock.nowMs() - awayMs : notOffline
 }

@@ -5,7 +5,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { checkStop } from '../../health/stop-check.ts'
 import { type Ready, readyState } from '../../node/ready.ts'
 import type { PeerParts } from '../assembly/parts.ts'
-import { checkup } from '../status.ts'
+import { checkup } from '../checkup.ts'
 
 type Deps = Pick<
   PeerParts,

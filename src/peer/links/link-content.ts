@@ -1,0 +1,99 @@
+// Fetches the content that a link shows, and keeps it on this machine under a root of its own. Garbage collection then
+// leaves it alone, and the link works while other machines are offline.
+import type { CID } from 'multiformats/cid'
+import type { LongOptions } from '../../api/operation.ts'
+import { loggedUnlessAborted } from '../../base/failures.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Link } from './link-table.ts'
+import { isGone, type LinkTargets, rootNameOf, type StoredLinks } from './link-targets.ts'
+import type { LinksDeps } from './links-deps.ts'
+
+/** What a link's REF resolves to now. */
+interface FetchedContent {
+  shown: CID
+  isFolder: boolean
+  /** The REF names a pin. */
+  isPinned: boolean
+  /** The content is in a private folder. */
+  isPrivate: boolean
+}
+
+type ContentDeps = Pick<LinksDeps, 'reading' | 'store' | 'log'>
+
+export class LinkContent {
+  readonly #deps: ContentDeps
+  readonly #links: StoredLinks
+  readonly #targets: LinkTargets
+
+  constructor(deps: ContentDeps, links: StoredLinks, targets: LinkTargets) {
+    this.#deps = deps
+    this.#links = links
+    this.#targets = targets
+  }
+
+  /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
+  async update(link: Link, signal: AbortSignal): Promise<void> {
+    // Read the ticket again after the fetch, because a new link may get its ticket meanwhile.
+    const fetching = this.fetch(link, { signal }, async ({ shown, isFolder }) => ({
+      ...link,
+      ticket: this.#links.find(link.secret)?.ticket,
+      shown,
+      isFolder,
+    }))
+    const noteIfGone = async (error: unknown): Promise<void> => {
+      if (!isGone(error)) throw error
+      await this.#targets.storeFindings(link, { wasGone: true })
+    }
+
+    await fetching.catch(noteIfGone).catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
+  }
+
+  /**
+   * Fetches the current content of a new or existing link. `linkFor` builds the link that shows this content. That link
+   * and the root that protects the content are then stored together.
+   */
+  fetch(before: Link, options: LongOptions, linkFor: (found: FetchedContent) => Promise<Link>): Promise<Link> {
+    const { reading, store } = this.#deps
+    const { secret, ref, shown } = before
+    const isNew = !shown
+
+    // An existing link may resolve only to the folder or name that it was made for. A new one takes what is found.
+    const stored = isNew ? undefined : this.#links.table.get(secret)
+    const lookup = this.#targets.lookupFor(stored)
+
+    return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
+      // `doubt` is set if members that did not answer may have that folder or name.
+      if (!isNew && resolved.doubt) throw resolved.doubt
+      await this.#targets.storeFindings(before, { source: lookup.found })
+
+      const { cid, type } = await resolvePath(content, resolved, { signal })
+      if (type !== 'file' && type !== 'directory')
+        throw new NodeError(
+          'REQUEST_INVALID',
+          `'${ref}' is neither a file nor a directory, so it cannot be shared with a link`,
+        )
+
+      // A private folder has a store of its own.
+      const { pins } = resolved.space?.store ?? store
+      const isAlreadyKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
+      if (!isAlreadyKept) await content.fetchDag(cid, { signal })
+
+      const isPinned = resolved.isPinned === true
+      const isPrivate = resolved.space !== undefined
+      const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
+
+      // Store new content, except that a link that was removed meanwhile must not come back.
+      const mustStore = !isAlreadyKept && (isNew || this.#links.find(secret) !== undefined)
+      if (mustStore) {
+        const rows = this.#links.table.storing({ ...link, source: lookup.found, wasGone: undefined })
+        await pins.keep(rootNameOf(link), cid, { rows })
+      }
+
+      // The target exists, even if an earlier lookup found it gone and its content is the same as before.
+      await this.#targets.storeFindings(before, { wasGone: undefined })
+
+      return link
+    })
+  }
+}
