@@ -5,39 +5,28 @@
 // *own copy*, apart from any *replica* that it keeps as a holder. A folder or a large pin is divided into *groups* of
 // blocks, each with a record and holders of its own. Together they are its *set*.
 
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { Worker } from '../../base/worker.ts'
 import { acceptPartial, type Concluded, Inconclusive, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { superseded } from '../../core/roots.ts'
-import { times } from '../../core/times.ts'
 import { addPin } from './adding.ts'
-import { tooLarge } from './coordinator/obstacles.ts'
 import { askCoordinators } from './coordinator/reports.ts'
-import type { TrackedPin } from './coordinator/tracked-pin.ts'
-import { CopyWait } from './copy-wait.ts'
 import type { CustodyHistory } from './custody/history.ts'
 import { restoreAsAdmin } from './custody/rescue.ts'
-import { PinsError } from './errors.ts'
 import { pinsWithLabel, previewAll } from './every-pin.ts'
 import type { Losses } from './folder-set.ts'
 import { lossesOf, probedLosses } from './groups/availability.ts'
-import { infoOfSet } from './groups/set-info.ts'
 import { isWaitingWorthIt, pollInitialStatus, targetsHaveRoom } from './initial-status.ts'
-import { pinTimes } from './limits.ts'
-import type { CoordinatorReport, ReportedHolder } from './messages.ts'
 import { countOnlyHere, type OnlyHereOptions } from './only-here.ts'
 import { openParts, type Parts } from './parts.ts'
 import {
   decodePinOf,
   groupPrefix,
-  hasRequest,
-  isOfPin,
   isTrash,
   isWanted,
   mergePins,
@@ -46,29 +35,21 @@ import {
   pinOf,
   pinPrefix,
   pinSetPrefix,
-  setOfKey,
 } from './pin.ts'
+import { summarizePins } from './pin-counts.ts'
+import { describePin, inspectPin, pinsUnreached, statusAfterWrite } from './pin-inspection.ts'
 import type { Pool } from './pool.ts'
-import type {
-  Change,
-  Orphan,
-  PinRecord,
-  PinsDeps,
-  PinsSettings,
-  PinsSummary,
-  Preview,
-  Ruled,
-  Shortage,
-} from './ports.ts'
+import type { Change, Orphan, PinsDeps, PinsSettings, PinsSummary, Preview, Ruled, Shortage } from './ports.ts'
 import { reasonToDrop } from './reconcile/release-proof.ts'
 import { requestsOf, restore, unpin } from './removing.ts'
 import type { PassedTime } from './retention.ts'
 import { type CopiesOptions, setCopies } from './set-copies.ts'
 import { waitingAnywhere } from './shortage.ts'
-import { infoOf, overruledBy } from './status.ts'
+import { overruledBy } from './status.ts'
 import { trashOf } from './trash.ts'
 import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
-import { type GroupState, holdersOf, isUndecided } from './verdict.ts'
+import { holdersOf } from './verdict.ts'
+import { waitForCopies } from './wait-for-copies.ts'
 
 /** Opens pin replication on this peer. The caller must run its `workers`. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
@@ -81,13 +62,6 @@ export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<P
 
   pins = new Pins(parts, opening.move())
   return pins
-}
-
-interface Inspected {
-  pin: Pin
-  info: PinInfo
-  /** The states of the pin's groups, if it has any. */
-  states?: GroupState[]
 }
 
 export class Pins implements AsyncDisposable {
@@ -123,7 +97,7 @@ export class Pins implements AsyncDisposable {
     const endsMs = expiresMs === undefined ? undefined : Math.round(this.#parts.time.atMs(expiresMs))
     const pin = await addPin(this.#parts, cid, options)
 
-    return { ...(await this.#statusAfter(pin, signal)), ...overruledBy(pin, { copies, endsMs }) }
+    return { ...(await statusAfterWrite(this.#parts, pin, signal)), ...overruledBy(pin, { copies, endsMs }) }
   }
 
   /** Writes the record for content that the user pinned while no peer was running. Does nothing for other content. */
@@ -134,8 +108,8 @@ export class Pins implements AsyncDisposable {
     return this.#registering.run(key, async () => {
       if (!roots.has(cid) || !holdings.isUnregistered(key)) return
 
-      // Pin each CID that the user gave: the content may have been pinned as both CIDv0 and CIDv1. `repinned` has them
-      // if this machine already had a copy for the cluster, and otherwise the store does.
+      // The user may have pinned the content as both CIDv0 and CIDv1, so pin each. If this machine already had a copy
+      // for the cluster, `holdings` has noted those CIDs. Otherwise the store has them.
       const repinned = holdings.repinned(key)
       const versions = repinned ?? roots.versionsOf?.(cid) ?? [cid]
       const sizeBytes = await this.#parts.measure(cid, { signal })
@@ -182,6 +156,8 @@ export class Pins implements AsyncDisposable {
 
     const own = holdings.ownPin(key)
     if (isTrash(pin)) return true
+
+    // The pin has ended. Without an own copy, only a replica can be left here.
     if (!own) return holdings.copyUnder(cid) !== undefined
 
     // The own copy may have a new request that has not reached the record yet.
@@ -258,7 +234,7 @@ export class Pins implements AsyncDisposable {
 
   /** Asks the pin's coordinator for its status. Undefined if the content is not pinned. Throws PINS_UNREACHED. */
   async status(cid: CID, options: Abortable = {}): Promise<PinInfo | undefined> {
-    return (await this.#inspect(cid, options))?.info
+    return (await inspectPin(this.#parts, cid, options))?.info
   }
 
   /** Asks the coordinator which members have proven a pin or group. The record gets new proofs only after a delay. */
@@ -267,59 +243,13 @@ export class Pins implements AsyncDisposable {
     return holdersOf({ report: reports.get(key) })
   }
 
-  /** Describes a pin from its coordinator's report, or else from its record. Undefined if it is not wanted. */
-  async #inspect(cid: CID, { signal }: Abortable): Promise<Inspected | undefined> {
-    const { records, pinSets, holdings } = this.#parts
-    const key = pinKey(cid)
-    const reports = await askCoordinators(this.#parts, [key], { signal })
-    const report = reports.get(key)
-    const reported = report && decodePinOf(key, report.pin)
-    const ownRequests = holdings.ownPin(key)?.pinRequests ?? []
-
-    if (reported) {
-      if (isWanted(reported)) return await this.#describe(reported, report, signal)
-
-      // Believe that the pin has ended only if the coordinator knows all of this peer's requests. A new request may be
-      // in the record before it reaches the coordinator.
-      const isReportCurrent = ownRequests.every(({ id }) => hasRequest(reported, id))
-      if (isReportCurrent) return undefined
-    }
-
-    // If there is no record, rebuild the pin from its groups: all owners of the record may have been lost.
-    const read = await records.get(key, { signal })
-    const record = acceptPartial(read)
-    const pin = record.siblings.length > 0 ? pinOf(record) : pinSets.fromGroups(cid)
-    if (!pin && read instanceof Inconclusive) throw pinsUnreached(read.error)
-    if (!pin || !isWanted(pin)) return undefined
-
-    return await this.#describe(pin, undefined, signal)
-  }
-
-  async #describe(
-    pin: Pin,
-    report: CoordinatorReport | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<Inspected> {
-    const { coordinator, upgrades } = this.#parts
-
-    // If no member has room for the whole pin and some still need an upgrade, replace the reported reason. A
-    // coordinator that runs an older potluck does not know that an upgrade would help.
-    const isTooLarge =
-      report?.why !== undefined && pin.sizeBytes > coordinator.largestRoom && upgrades.pending().length > 0
-    const corrected = isTooLarge ? { ...report, ...tooLarge(pin, coordinator) } : report
-    if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, corrected) }
-
-    const states = await this.#parts.pinSets.states(pin.set, { signal })
-    return { pin, states, info: infoOfSet(this.#parts, pin, states) }
-  }
-
   /**
    * Finds the blocks of a pin that no online member has. Undefined if there are none, or the content is not pinned.
    * `isStalled`: copying has stalled, so the lack of copies is not just because the pin is new.
    */
   async losses(cid: CID, options: Abortable & { isStalled?: boolean } = {}): Promise<Losses | undefined> {
     const { groups } = this.#parts
-    const inspected = await this.#inspect(cid, options)
+    const inspected = await inspectPin(this.#parts, cid, options)
     if (!inspected) return undefined
 
     const { pin, info, states } = inspected
@@ -388,7 +318,7 @@ export class Pins implements AsyncDisposable {
         const isListed = removed ? isTrash(pin) : isWanted(pin)
         if (!isListed) continue
 
-        const { info } = await this.#describe(pin, report, signal)
+        const { info } = await describePin(this.#parts, pin, report, signal)
         yield info
       }
     }
@@ -399,65 +329,8 @@ export class Pins implements AsyncDisposable {
   /**
    * Resolves when `count` members hold the pin. Throws COPIES_UNAVAILABLE if too few can, NOT_KEPT if it is unpinned.
    */
-  async wait(cid: CID, count: number, { signal, onProgress, onStalled }: WaitOptions = {}): Promise<PinInfo> {
-    const { clock, records } = this.#parts
-    const wait = new CopyWait(clock)
-
-    // The record changes when the copies are confirmed. Polling is still needed for progress, for groups, and in case a
-    // notification is lost.
-    const onRecord = (record: PinRecord): void => {
-      const provenCount = pinOf(record)?.proven?.length ?? 0
-      if (provenCount >= count) wait.wake()
-    }
-    using _watching = { [Symbol.dispose]: records.watchBriefly(pinKey(cid), onRecord) }
-
-    for (;;) {
-      const inspected = await this.#inspect(cid, { signal })
-      if (!inspected) throw new PinsError('NOT_KEPT', `${cid} is not pinned any more`)
-
-      const { info } = inspected
-      const stalledMs = wait.stalledMs()
-
-      // Give up if too few members can hold the pin. After a long stall, those that fail to fetch it count as unable.
-      const unableStates = stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full']
-      const possible = this.#countPossibleHolders(inspected, unableStates)
-      if (possible >= count) wait.notePossible()
-      else if (wait.isHopeless()) throw tooFewMembers(info, { count, possible })
-
-      if (info.held >= count) return info
-
-      const doneBytes = copiedBytes(inspected, count)
-      const hasAdvanced = wait.noteBytes(doneBytes)
-      const isStalled = !hasAdvanced && info.held === 0
-      const isStallReportDue = isStalled && wait.noteStall(stalledMs)
-      if (isStallReportDue) await onStalled?.(info)
-      onProgress?.(copyingProgress(inspected, { doneBytes, count }))
-
-      const pollMs = info.bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2
-      await wait.pause(pollMs, signal)
-    }
-  }
-
-  /** How many members could hold the pin: those that are large enough, not excluded, and not in `unableStates`. */
-  #countPossibleHolders({ pin, info, states }: Inspected, unableStates: readonly string[]): number {
-    const { coordinator } = this.#parts
-    const countFor = (pinOrGroup: Pin, holders: readonly Omit<ReportedHolder, 'doneBytes'>[]): number => {
-      const unable = holders.filter((holder) => unableStates.includes(holder.state) && !isUndecided(holder))
-      return coordinator.possibleFor(pinOrGroup, new Set(unable.map(({ peer }) => peer)))
-    }
-
-    if (!states) {
-      const holders = info.places.map(({ peerId, state, why }) => ({ peer: peerId, state, why }))
-      return countFor(pin, holders)
-    }
-
-    // A pin with groups is limited by the group that the fewest members can hold.
-    let fewest: number = limits.membersMax
-    for (const { pin: group, report } of states) {
-      const possible = group ? countFor(group, report?.holders ?? []) : limits.copiesMax
-      fewest = Math.min(fewest, possible)
-    }
-    return fewest
+  wait(cid: CID, count: number, options: WaitOptions = {}): Promise<PinInfo> {
+    return waitForCopies(this.#parts, cid, count, options)
   }
 
   /** The newest few pins with this label, newest first. Falls back to the trash if there are none. */
@@ -538,7 +411,8 @@ export class Pins implements AsyncDisposable {
     const { reconciler, local } = this.#parts
     if (!this.#isLeaving) return 0
 
-    return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.handover.remainingBytes())
+    const unprovenBytes = local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, 0)
+    return unprovenBytes + reconciler.handover.remainingBytes()
   }
 
   /** True when no copy remains to be handed over. A leaving member waits for this. */
@@ -557,20 +431,7 @@ export class Pins implements AsyncDisposable {
   }
 
   summary(): PinsSummary {
-    const { holdings, room, coordinator } = this.#parts
-    const wanted = [...coordinator.counted()].filter(([tracked]) => countsInSummary(tracked))
-    const short = wanted.filter(([tracked]) => coordinator.isShort(tracked))
-
-    const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room
-    const pins = withSetsAsOne(holdings.size, [...holdings.groups()])
-    return {
-      pins,
-      heldBytes,
-      reservedBytes,
-      capacity,
-      driven: countTracked(wanted),
-      underReplicated: countTracked(short),
-    }
+    return summarizePins(this.#parts)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -581,83 +442,8 @@ export class Pins implements AsyncDisposable {
     const { membership } = this.#parts
     return membership.member(membership.self)?.state === 'leaving'
   }
-
-  // The status of a pin that was just written; a new one has no holders to report on yet. The request is durable by
-  // now, so a failed query must not throw.
-  async #statusAfter(pin: Pin, signal: AbortSignal | undefined): Promise<PinInfo> {
-    if (pin.set) {
-      // After a failure, fall back to what the record itself says.
-      const described = await this.#describe(pin, undefined, signal).catch(() => undefined)
-      return described?.info ?? infoOf(this.#parts, pin, undefined)
-    }
-    if (pin.holders.length === 0) return { ...infoOf(this.#parts, pin, undefined), why: undefined }
-
-    const key = pinKey(CID.parse(pin.cid))
-    try {
-      const reports = await askCoordinators(this.#parts, [key], { signal })
-      const report = reports.get(key)
-      const newest = report ? mergePins(decodePinOf(key, report.pin), pin) : pin
-      return infoOf(this.#parts, newest, report)
-    } catch {
-      return infoOf(this.#parts, pin, undefined)
-    }
-  }
 }
 
 function holdersAndRequesters({ holders, pinRequests }: Pin): PeerId[] {
   return [...holders, ...pinRequests.map(({ by }) => by)]
-}
-
-function countsInSummary({ key, pin }: TrackedPin): boolean {
-  if (!isWanted(pin)) return false
-  // A large pin is counted through its groups.
-  if (pin.set) return false
-
-  // Folders report their own copies.
-  const isGroupOfFolder = pin.group !== undefined && !isOfPin(key)
-  return !isGroupOfFolder
-}
-
-/** The bytes that have arrived toward `count` copies. All members count for a pin whose groups are spread. */
-function copiedBytes({ pin, info }: Inspected, count: number): number {
-  const largestFirst = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
-  const counted = pin.set ? largestFirst : largestFirst.slice(0, count)
-  return counted.reduce((sum, bytes) => sum + bytes, 0)
-}
-
-function copyingProgress({ pin, info }: Inspected, { doneBytes, count }: { doneBytes: number; count: number }) {
-  const total = pin.sizeBytes * count
-  const reason = info.why ? `; ${info.why}` : ''
-  const note = `${info.held} of ${count} copies${reason}`
-
-  return { phase: 'copying', done: Math.min(doneBytes, total), total, unit: 'bytes', note } as const
-}
-
-/** Corrects a `total` that includes these groups, so that the groups of one pin or folder count as one. */
-function withSetsAsOne(total: number, groups: readonly { key: string }[]): number {
-  const sets = new Set(groups.map(({ key }) => setOfKey(key)))
-  return total - groups.length + sets.size
-}
-
-/** Counts pins. An entry can stand for `count` pins that are alike, of which only one is in memory. */
-function countTracked(all: readonly [TrackedPin, count: number][]): number {
-  const total = all.reduce((sum, [, count]) => sum + count, 0)
-  const groups = all.map(([tracked]) => tracked).filter(({ pin }) => pin.group)
-  return withSetsAsOne(total, groups)
-}
-
-function pinsUnreached(cause: Error): PinsError {
-  return new PinsError('PINS_UNREACHED', cause.message, { retryable: true, cause })
-}
-
-function tooFewMembers({ cid, why }: PinInfo, { count, possible }: { count: number; possible: number }): PinsError {
-  const members = possible === 1 ? '1 member' : `${possible} members`
-  const copies = count === 1 ? '1 copy' : `${count} copies`
-  const reason = why === undefined ? '' : ` (${why})`
-
-  return new PinsError(
-    'COPIES_UNAVAILABLE',
-    `${cid} needs ${copies}, but only ${members} can hold it${reason}; it is pinned, and gets as many copies as possible`,
-    { retryable: true },
-  )
 }

@@ -9,21 +9,20 @@
 // - GENERATION grows after a crash, a failed commit or the hand-off of a partition. It is left out while it is 0.
 // - RUN is random for each run of the peer, because a rolled-back table looks like one that was closed cleanly.
 //
-// Each ID takes an entry in the version vector of every key that it writes, so the runs per key are limited. At the
-// limit, a run reuses one of the key's earlier IDs, and first advances its count to the wall clock. If a run that was
-// rolled back had reused the same ID, the new write then replaces that run's write instead of being lost.
+// dot-runs.ts chooses the last part.
 import type { Clock } from '../../base/clock.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, flag, message, row, type TypeOf } from '../../core/shapes.ts'
+import { hasRoom, type Run, withRun } from './dot-runs.ts'
 import { storeId } from './encoding.ts'
 import { invalid, RecordsError } from './errors.ts'
 import { recordLimits, runLimits } from './limits.ts'
 import { countRow, generationRow, generationRows, partitionOfGenerationRow, storeRow } from './rows.ts'
 import type { Rules } from './rules.ts'
-import type { Dot, SiblingSet, StoreId, Vector } from './version.ts'
+import type { Dot, SiblingSet, StoreId } from './version.ts'
 
 const storeIdBytes = 8
 
@@ -45,14 +44,6 @@ export interface DotsDeps {
   random: Random
   rules: Rules
   clock: Clock
-}
-
-interface Run {
-  readonly id: string
-  /** A random number in [0, 1) that selects which of a key's earlier IDs to reuse. */
-  readonly draw: number
-  /** True once this run has advanced the count to the wall clock. */
-  hasSkipped: boolean
 }
 
 export class Dots {
@@ -123,8 +114,9 @@ export class Dots {
   #skipAheadBeforeReuse(run: Run, partition: number, set: SiblingSet): void {
     if (run.hasSkipped) return
 
-    const generationId = this.#nextDotWithoutRun(partition, set).store
-    if (hasRoom(set.seen, generationId)) return
+    const { store: generationId } = this.#nextDotWithoutRun(partition, set)
+    const mayReuseId = !hasRoom(set.seen, generationId)
+    if (!mayReuseId) return
 
     run.hasSkipped = true
     this.#lastCount = Math.max(this.#lastCount, Math.round(this.#deps.clock.nowMs()))
@@ -154,10 +146,13 @@ export class Dots {
     this.#isClosed = true
     await this.#reserving?.catch(handledElsewhere)
 
-    // Without unused counts there is nothing to give back. With a loss that is not on disk, the shutdown is not clean.
-    const hasUnusedCounts = this.#lastCount !== this.#reservedCount
-    const hasUnstoredLoss = this.#storedLosses !== this.#losses
-    if (!hasUnusedCounts || hasUnstoredLoss) return
+    // Without unused counts, leave the stored counter as it is. At worst the next run assumes a crash, which only
+    // costs a generation.
+    const hasNoUnusedCounts = this.#lastCount === this.#reservedCount
+    if (hasNoUnusedCounts) return
+
+    // With a loss that is not on disk, the shutdown is not clean.
+    if (this.#storedLosses !== this.#losses) return
 
     await this.#storeCounts({ reserved: this.#lastCount, losses: this.#losses, isClean: true })
   }
@@ -206,31 +201,6 @@ export class Dots {
   async #storeCounts(counter: Counter): Promise<void> {
     await this.#deps.table.write([{ put: countRow, value: countRows.encode(counter) }])
   }
-}
-
-/** Completes the ID of a dot with a run: this one, or an earlier one if the key's version vector is full. */
-function withRun({ store: generationId, count }: Dot, run: Run, seen: Vector): Dot {
-  const ownId = `${generationId}.${run.id}`
-  if (seen.has(ownId) || hasRoom(seen, generationId)) return { store: ownId, count }
-
-  const earlierIds = runsIn(seen, generationId).sort()
-  const reusedId = earlierIds[Math.floor(run.draw * earlierIds.length)]
-  if (reusedId === undefined) return { store: ownId, count }
-
-  // Only a rolled-back run or a forged version can have reached this count under the reused ID.
-  const isTaken = (seen.get(reusedId) ?? 0) >= count
-  return { store: isTaken ? ownId : reusedId, count }
-}
-
-/** The IDs in a key's version vector that begin with `generationId`, which has the form `STORE~GENERATION`. */
-function runsIn(seen: Vector, generationId: StoreId): StoreId[] {
-  return [...seen.keys()].filter((id) => id.startsWith(`${generationId}.`))
-}
-
-/** True if a key's version vector can take the ID of another run of this generation. */
-function hasRoom(seen: Vector, generationId: StoreId): boolean {
-  if (seen.size >= runLimits.idsMax) return false
-  return seen.size < runLimits.ownIdsMax || runsIn(seen, generationId).length < runLimits.ownIdsMax
 }
 
 /** Gives the store a new ID when it is next opened. For a copied table, whose original may have issued more dots. */

@@ -35,15 +35,32 @@ export interface HandOffDeps {
 /** The longest delay after failed requests. Short, because reads and writes ask more owners until a hand-off ends. */
 const retryMostMs = 8_000
 
+/** The delay before a retry. It grows with each step in a row in which a request to another member has failed. */
+class BackOff {
+  #hasStepFailed = false
+  #failedSteps = 0
+
+  beginStep(): void {
+    this.#hasStepFailed = false
+  }
+
+  noteFailedRequest(): void {
+    this.#hasStepFailed = true
+  }
+
+  /** Returns the delay in milliseconds. */
+  endStep(): number {
+    this.#failedSteps = this.#hasStepFailed ? this.#failedSteps + 1 : 0
+    return backOffMs(this.#failedSteps, { firstMs: recordTimes.handOffRetryMs, mostMs: retryMostMs })
+  }
+}
+
 export class HandOffWorker extends WakeableWorker {
   readonly name = 'hand-off'
   readonly #deps: HandOffDeps
   /** The other members that have finished their hand-off for a ring, and need not be asked again. */
   #finished: { view: View; copies: number; peers: Set<PeerId> } | undefined
-  /** True if a request to another member has failed during the current step. */
-  #hasRequestFailed = false
-  /** The number of steps in a row in which a request has failed. Each makes the next delay longer. */
-  #failedSteps = 0
+  readonly #backOff = new BackOff()
   /** True if the last step left work to do. The next one then follows after a short delay, without being woken. */
   #isRetrying = false
 
@@ -81,44 +98,43 @@ export class HandOffWorker extends WakeableWorker {
     const { rings, readiness, membership } = this.#deps
     await rings.update()
 
-    // A peer that was away for long hands over only keys that the receiver has already (see `#handOver`). If it is the
-    // last owner, an owner that joins later would get nothing from it. So in that case, end the absence now.
-    const isHandOffDone = true
-    if (readiness.isLastOwner) await readiness.met(isHandOffDone)
+    // After a long absence (`readiness.wasAway`), this peer hands over only keys that the receiver has already. If it
+    // is the last owner, a new owner would then get nothing. So clear `wasAway` without waiting for the hand-off.
+    const clearsWasAway = true
+    if (readiness.isLastOwner) await readiness.met(clearsWasAway)
 
     const { epoch } = rings
-    this.#hasRequestFailed = false
-    const failedCount = await this.#handOverAll(epoch, signal)
-    if (failedCount === 'interrupted') return { next: 'now' }
+    this.#backOff.beginStep()
+    const keptCount = await this.#handOverAll(epoch, signal)
+    if (keptCount === 'interrupted') return { next: 'now' }
 
     // Forget the earlier rings for which enough members have finished.
     if (rings.earlier.length > 0) await rings.settle(await this.#finishedMembers(signal), epoch)
 
     // Poll often while leaving: the leave waits for the hand-off, and this peer may still get new records.
     const isLeaving = membership.member(membership.self)?.state === 'leaving'
-    this.#isRetrying = failedCount > 0 || rings.earlier.length > 0 || isLeaving
+    this.#isRetrying = keptCount > 0 || rings.earlier.length > 0 || isLeaving
 
-    this.#failedSteps = this.#hasRequestFailed ? this.#failedSteps + 1 : 0
-    const retryMs = backOffMs(this.#failedSteps, { firstMs: recordTimes.handOffRetryMs, mostMs: retryMostMs })
+    const retryMs = this.#backOff.endStep()
     return { next: 'later', delayMs: this.#isRetrying ? retryMs : recordTimes.handOffPollMs }
   }
 
   /**
-   * Hands over the partitions in batches, until too many have failed, and returns how many have. It is interrupted by
-   * `signal`, and if the ring no longer has `epoch`.
+   * Hands over the partitions in batches, and returns how many had to be kept here. Stops when those are too many.
+   * It is interrupted by `signal`, and if the ring no longer has `epoch`.
    */
   async #handOverAll(epoch: string, signal: AbortSignal): Promise<number | 'interrupted'> {
-    let failedCount = 0
+    let keptCount = 0
 
     for (const batch of chunksOf(this.toHandOver(), recordLimits.handOffInFlight)) {
       if (signal.aborted || this.#deps.rings.epoch !== epoch) return 'interrupted'
 
       const deleted = await Promise.all(batch.map((partition) => this.#handOver(partition, signal)))
-      failedCount += deleted.filter((isDeleted) => !isDeleted).length
-      if (failedCount >= recordLimits.handOffFailuresMax) break
+      keptCount += deleted.filter((isDeleted) => !isDeleted).length
+      if (keptCount >= recordLimits.handOffFailuresMax) break
     }
 
-    return failedCount
+    return keptCount
   }
 
   /** Sends a partition to its owners. Returns true if it was then deleted here. */
@@ -128,8 +144,8 @@ export class HandOffWorker extends WakeableWorker {
     const owners = rings.owners(partition)
     if (owners.length === 0) return false
 
-    const isLeaving = !rings.stays
-    const receivers = isLeaving ? owners.filter((peer) => !isAsleep(membership, peer)) : owners
+    const skipsSleepers = !rings.stays
+    const receivers = skipsSleepers ? owners.filter((peer) => !isAsleep(membership, peer)) : owners
     const hash = replica.digests.of(partition)
 
     // The standard rules require a confirmation from every receiver.
@@ -140,7 +156,7 @@ export class HandOffWorker extends WakeableWorker {
         // only the keys that it has already.
         await sendPartition(this.#deps, owner, partition, { known: readiness.wasAway, signal })
       } catch (error) {
-        this.#hasRequestFailed = true
+        this.#backOff.noteFailedRequest()
         log.debug(`partition ${partition} was not handed to ${owner}: ${sentenceOf(error)}`)
         return false
       }
@@ -167,7 +183,7 @@ export class HandOffWorker extends WakeableWorker {
         const answer = await peers.ask(peer, { type: 'settled' }, { signal })
         if (expect(answer, 'done').isDone) done.add(peer)
       } catch (error) {
-        this.#hasRequestFailed = true
+        this.#backOff.noteFailedRequest()
         this.#deps.log.debug(
           `${peer} did not say whether it has handed its records over to their new owners: ${sentenceOf(error)}`,
         )

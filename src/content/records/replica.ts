@@ -2,7 +2,7 @@
 // serialized, and each is durable before it is acknowledged. Writes from other peers have their signatures checked here
 // before they are stored. A record's value is a *set* of concurrent writes (*siblings*), each identified by a *dot*.
 // A *hint* notes that an owner has missed a write, which this peer must deliver.
-import { decode, encode } from '@ipld/dag-cbor'
+import { decode } from '@ipld/dag-cbor'
 import { sameBytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { compareByCodePoint } from '../../base/code-points.ts'
@@ -17,9 +17,10 @@ import type { Dots } from './dots.ts'
 import { decodeSet, encodeSet } from './encoding.ts'
 import { RecordsError, shownKey } from './errors.ts'
 import { Hints } from './hints.ts'
-import { addPast, pastWrites } from './history.ts'
+import { pastWrites } from './history.ts'
 import { recordLimits } from './limits.ts'
 import { NameTargets } from './name-targets.ts'
+import { deletionsOfOwned, type Rows, storeOperations, storesAsOwner, type Update } from './replica-writes.ts'
 import type { Rings } from './rings.ts'
 import { hintRow, indexEnd, indexRow, keyOfIndexRow, kinds, partsOfRow, rowOf, rowsOf } from './rows.ts'
 import type { Rules } from './rules.ts'
@@ -45,12 +46,6 @@ export interface Stored {
   readonly bytes: Uint8Array
 }
 
-/** A key's encoded sets in the table. It can have both: a copy as an owner, and one as a stand-in. */
-interface Rows {
-  owned: Uint8Array | undefined
-  stoodIn: Uint8Array | undefined
-}
-
 interface ChangeOptions {
   /** Receives the new set once its commit has begun. */
   onDecided?: (bytes: Uint8Array) => void
@@ -59,16 +54,6 @@ interface ChangeOptions {
   /** A vote in a strict operation, which is stored in the same transaction. */
   vote?: TableOperation
 }
-
-/** A new value of a record, and whether it is stored as an owner's or a stand-in's copy. */
-interface Update extends Stored {
-  readonly key: string
-  readonly partition: number
-  readonly before: SiblingSet
-  readonly isOwner: boolean
-}
-
-const emptyValue = new Uint8Array(0)
 
 export class Replica {
   readonly digests: PartitionDigests
@@ -174,11 +159,11 @@ export class Replica {
 
   /**
    * Deletes the hint for `owner`, and the stand-in's copy if it is no longer needed. Call it when `owner` has stored
-   * the encoded set `version`, or when the hint was redirected. `news` is the owner's merged set, if that differs, and
-   * is merged here first. Nothing is deleted if the local record has changed in the meantime.
+   * `sentSet`, or when the hint was redirected. Nothing is deleted if the local record has changed in the meantime.
+   * If the owner has answered with a different set, pass that as `ownersSet`, which is merged here first.
    */
-  async delivered(key: string, owner: PeerId, version: Uint8Array, news: Uint8Array | undefined): Promise<void> {
-    const merged = news ? (await this.merge(key, news)).bytes : version
+  async delivered(key: string, owner: PeerId, sentSet: Uint8Array, ownersSet: Uint8Array | undefined): Promise<void> {
+    const merged = ownersSet ? (await this.merge(key, ownersSet)).bytes : sentSet
     await this.exclusively(key, async () => {
       const current = this.bytesOf(key)
       if (current && !sameBytes(current, merged)) return
@@ -202,8 +187,9 @@ export class Replica {
     if (!sameBytes(this.digests.of(partition), hash)) return false
 
     const records = [...rowsOf(this.#deps.table, kinds.owned, partition)]
-    const compareAndSetRows = [...rowsOf(this.#deps.table, kinds.promise, partition)]
-    const deletions = compareAndSetRows.map(([row]) => ({ delete: row }))
+    // The promises that this peer has made for compare-and-set end with its ownership.
+    const promiseRows = [...rowsOf(this.#deps.table, kinds.promise, partition)]
+    const deletions = promiseRows.map(([row]) => ({ delete: row }))
 
     // The generation is part of this store's ID in the partition's dots. Advance it before deleting the records, so
     // that even after a crash no new dot has the ID of the deleted ones.
@@ -309,15 +295,17 @@ export class Replica {
     const wasOwner = this.#deps.rings.isOwner(partition)
     return this.exclusively(key, async () => {
       const rows = this.#rows(partition, key)
-      const isOwner = storesAsOwner(rows, { wasOwner, hasHints: missing.length > 0 })
+      const asOwner = storesAsOwner(rows, { wasOwner, hasHints: missing.length > 0 })
 
       const before = this.#setOf(key, rows)
       const set = await decide(before, partition)
       const bytes = encodeSet(set)
-      if (set === emptySet) return { set, bytes }
-      if (!isOwner && !rows.stoodIn) this.#requireStandInRoom()
 
-      const update = { key, partition, before, set, bytes, isOwner }
+      // The key has no record here, and the change has not added one, so there is nothing to store.
+      if (set === emptySet) return { set, bytes }
+      if (!asOwner && !rows.stoodIn) this.#requireStandInRoom()
+
+      const update = { key, partition, before, set, bytes, asOwner }
       return await this.#commit(update, rows, missing, options)
     })
   }
@@ -329,14 +317,14 @@ export class Replica {
     missing: readonly PeerId[],
     { onDecided, onLost, vote }: ChangeOptions,
   ): Promise<Stored> {
-    const { key, partition, before, set, bytes, isOwner } = update
-    const old = isOwner ? rows.owned : rows.stoodIn
+    const { key, partition, before, set, bytes, asOwner } = update
+    const old = asOwner ? rows.owned : rows.stoodIn
     const isChanged = !old || !sameBytes(old, bytes)
 
     const operations = this.hints.operations(key, missing)
     if (vote) operations.push(vote)
-    if (isChanged) operations.push(...this.#storeOperations(update, rows))
-    if (isOwner && rows.stoodIn) operations.push({ delete: rowOf(kinds.stoodIn, partition, key) })
+    if (isChanged) operations.push(...storeOperations(this.#deps, update, rows))
+    if (asOwner && rows.stoodIn) operations.push({ delete: rowOf(kinds.stoodIn, partition, key) })
     if (operations.length === 0) return { set, bytes }
 
     const writing = this.#deps.table.write(operations)
@@ -349,7 +337,7 @@ export class Replica {
 
     this.hints.note(key, missing)
     this.nameTargets.replace(key, before, set)
-    if (isOwner) this.#stoodInKeys.delete(key)
+    if (asOwner) this.#stoodInKeys.delete(key)
     else this.#stoodInKeys.add(key)
     if (isChanged) this.onChange(key, set, rows.owned ? before : undefined)
     return { set, bytes }
@@ -370,38 +358,6 @@ export class Replica {
     return owned && stoodIn ? this.#deps.rules.merge(set, decodeSet(key, stoodIn)) : set
   }
 
-  #storeOperations(update: Update, rows: Rows): TableOperation[] {
-    const { key, partition, bytes, isOwner } = update
-    const kind = isOwner ? kinds.owned : kinds.stoodIn
-    const isNewKey = !rows.owned && !rows.stoodIn
-
-    const operations: TableOperation[] = [{ put: rowOf(kind, partition, key), value: bytes }]
-    if (isNewKey) operations.push({ put: indexRow(key), value: emptyValue })
-    if (isOwner) operations.push(...this.#sideRows(update))
-    return operations
-  }
-
-  /** Updates an owned record's auxiliary rows: its history, and the time of its removal. */
-  #sideRows({ key, partition, before, set }: Update): TableOperation[] {
-    const { table, clock, withoutHistory } = this.#deps
-    const operations: TableOperation[] = []
-
-    const current = new Set(set.siblings.map(({ write }) => write.id))
-    const replaced = before.siblings.map(({ write }) => write).filter(({ id }) => !current.has(id))
-    const keepsHistory = withoutHistory === undefined || !key.startsWith(withoutHistory)
-    if (replaced.length > 0 && keepsHistory) {
-      const row = rowOf(kinds.past, partition, key)
-      operations.push({ put: row, value: addPast(table.get(row), replaced) })
-    }
-
-    const wasRemoved = before.siblings.length > 0 && isRemoved(before)
-    const removedRow = rowOf(kinds.removed, partition, key)
-    if (isRemoved(set)) operations.push({ put: removedRow, value: encode(Math.max(0, clock.nowMs())) })
-    else if (wasRemoved) operations.push({ delete: removedRow })
-
-    return operations
-  }
-
   #requireStandInRoom(): void {
     if (this.#stoodInKeys.size < recordLimits.hintsMax && !this.hints.isFull) return
     throw new RecordsError(
@@ -412,8 +368,8 @@ export class Replica {
   }
 
   /**
-   * True if the stand-in's copy can be deleted. It must stay while one of its siblings was issued here. A dot claims to
-   * have seen all earlier dots of its store, so the next write issued here would make merges drop that sibling.
+   * True if the stand-in's copy can be deleted. It must stay while one of its siblings was issued here. Otherwise this
+   * peer's next write of the key would lack that sibling but have a higher dot, and merges would drop it as replaced.
    */
   #mayDropStandIn(key: string): boolean {
     if (!this.#stoodInKeys.has(key)) return false
@@ -427,22 +383,6 @@ export class Replica {
     if (!this.ownedBytesOf(key)) operations.push({ delete: indexRow(key) })
     return operations
   }
-}
-
-/** True if a change is stored as an owner's copy, and false if as a stand-in's. */
-function storesAsOwner(rows: Rows, { wasOwner, hasHints }: { wasOwner: boolean; hasHints: boolean }): boolean {
-  // This peer was an owner when the change was queued. That counts even if the ring has changed since.
-  if (wasOwner) return true
-
-  if (hasHints || rows.stoodIn) return false
-
-  // As a stand-in's copy without a hint, the record would stay here forever. Hand-off moves an owner's copy on.
-  return true
-}
-
-/** Deletes an owner's copy with its auxiliary rows. */
-function deletionsOfOwned(partition: number, key: string): TableOperation[] {
-  return [kinds.owned, kinds.past, kinds.removed].map((kind) => ({ delete: rowOf(kind, partition, key) }))
 }
 
 export function tooManySiblings(key: string, { siblings }: SiblingSet): RecordsError | undefined {

@@ -5,37 +5,34 @@
 // the agreed list of voters for strict operations, and its *stamp* identifies it. A voter keeps its consensus state
 // for a key in a *register*.
 
-import { sameBytes } from '../../base/bytes.ts'
 import { CodedError } from '../../base/errors.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Membership } from '../../core/ports.ts'
 import type { Audience } from './audience.ts'
 import type { PartitionCoverage } from './coverage.ts'
-import { hashOfRecord } from './digests.ts'
 import { decodeWrite } from './encoding.ts'
 import { RecordsError } from './errors.ts'
 import { type LegacyServeDeps, serveLegacy } from './legacy/serve.ts'
-import { recordLimits } from './limits.ts'
 import {
   type Answer,
   answers,
-  type Carried,
   isLayoutRequest,
-  type KeyHash,
   type LayoutRequest,
   type Request,
   requests,
   type Watched,
 } from './messages.ts'
-import { type Readiness, requireComplete } from './readiness.ts'
+import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
+import { getHere, keysHere, listHere, recordsPage, type ServeReadsDeps } from './serve-reads.ts'
+import { dropHere, putHere, requireStay, type ServeWritesDeps } from './serve-writes.ts'
 import { type LayoutStore, requireNoPolicy } from './strict/layout-store.ts'
 import type { Registers } from './strict/registers.ts'
 import type { Write } from './version.ts'
 
-export interface ServeDeps extends LegacyServeDeps {
+export interface ServeDeps extends LegacyServeDeps, ServeReadsDeps, ServeWritesDeps {
   membership: Membership
   rings: Rings
   replica: Replica
@@ -45,8 +42,6 @@ export interface ServeDeps extends LegacyServeDeps {
   coverage: PartitionCoverage
   /** Copies the registers that this member takes over; true when it has them all. */
   fill: (stamp: string) => Promise<boolean>
-  /** Functions to run before a listing, each with the prefix of the keys that it may write. */
-  listingHooks: Map<() => Promise<unknown> | undefined, string>
   /** True when this peer has no partition left to hand off. */
   isDrained: () => boolean
   /** Gossips a key's record. Called after a write was issued here, and for an `announce` request. */
@@ -77,6 +72,8 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
     )
 
   const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
+
+  // A sender without a stamp runs a release of potluck that has no layouts.
   const runsVersionWithoutLayouts = stamp === undefined
   layouts.noteRelease(from, runsVersionWithoutLayouts)
 
@@ -110,7 +107,9 @@ function isLayoutMismatch(layouts: LayoutStore, request: Request, senderStamp: s
 const ringIndependent = new Set<Request['type']>(['list', 'past', 'watch', 'await'])
 
 function ringMatters(request: Request): boolean {
-  return isLayoutRequest(request) ? request.type === 'status' : !ringIndependent.has(request.type)
+  // Of the requests about layouts, only `status` needs both sides to have the same ring.
+  if (isLayoutRequest(request)) return request.type === 'status'
+  return !ringIndependent.has(request.type)
 }
 
 async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId): Promise<Answer> {
@@ -182,6 +181,7 @@ export async function act(
     case 'drop':
       return await dropHere(deps, request.keys)
     case 'watch':
+      // The answer includes the recent writes under the prefixes that the sender has just begun to watch.
       deps.audience.learn(from, request.watched)
       return { type: 'watched', watched: deps.watched(), ...deps.audience.recent(request.added, request.withinMs) }
     case 'await':
@@ -190,33 +190,6 @@ export async function act(
     case 'settled':
       return { type: 'done', isDone: deps.isDrained() }
   }
-}
-
-function getHere(deps: ServeDeps, { key, strict, isSearch }: Request & { type: 'get' }): Answer {
-  const { replica, rings, readiness, coverage } = deps
-  if (strict) requireComplete(readiness)
-
-  const partition = partitionOf(key)
-  const isOwner = rings.isOwner(partition)
-  // If this peer is not an owner, its copy could bring back a removed key. Hide the copy if this peer has been away
-  // for long, or if this is a search and the copy was kept as a stand-in and has already been delivered.
-  const isLeftover = isSearch && !isOwnedOrUndelivered(replica, key)
-  const isHidden = !isOwner && (readiness.wasAway || isLeftover)
-
-  const set = isHidden ? null : (replica.bytesOf(key) ?? null)
-  return { type: 'record', set, isOwner, isPartial: !coverage.has(partition), isNew: coverage.isNew }
-}
-
-function isOwnedOrUndelivered(replica: Replica, key: string): boolean {
-  return replica.ownedBytesOf(key) !== undefined || replica.hints.ownersOf(key) !== undefined
-}
-
-// Throws if this peer is leaving, which may have begun after it was chosen as a stand-in.
-function requireStay({ rings }: ServeDeps): void {
-  if (rings.stays) return
-
-  const sentence = 'this peer is leaving the cluster and accepts no more records for other members'
-  throw new RecordsError('RING_CHANGED', sentence, { retryable: true })
 }
 
 /** Issues a write on this peer. `onDecided` receives the new set before it is durable. Throws like `act`. */
@@ -235,96 +208,4 @@ export async function issueHere(
 
   const stored = await deps.replica.issue(write, missing, onDecided)
   return { type: 'record', set: stored.bytes, isOwner, isPartial: false, isNew: deps.coverage.isNew }
-}
-
-// Stores the records that this peer owns or stands in for. A former owner stores nothing new, even if it still holds
-// the partition. It is sent the request only to make sure that it knows that the ring has changed.
-async function putHere(
-  deps: ServeDeps,
-  { records, missing, tells: reportsMerged, known: onlyKnownKeys }: Request & { type: 'put' },
-  copies: number,
-): Promise<Answer> {
-  const { replica, rings } = deps
-
-  let ownsAll = true
-  // Resolves to the merged set if the sender wants it and it differs from the one sent, and otherwise to null.
-  const keep = async ([key, set]: Carried): Promise<Uint8Array | null> => {
-    // Also act as an owner if the sender's `copies` setting makes this peer one, because the sender then counts this
-    // answer as a stored copy.
-    const isOwned = rings.isOwner(partitionOf(key)) || rings.isOwnerWith(partitionOf(key), copies)
-    if (!isOwned) {
-      ownsAll = false
-
-      const isAskedAsStandIn = missing.length > 0
-      if (!isAskedAsStandIn) return null
-      requireStay(deps)
-    }
-    if (onlyKnownKeys && !replica.bytesOf(key)) return null
-
-    const { bytes } = await replica.merge(key, set, missing)
-    return reportsMerged && !sameBytes(bytes, set) ? bytes : null
-  }
-
-  const news = await Promise.all(records.map(keep))
-  return { type: 'kept', news, isOwner: ownsAll }
-}
-
-async function dropHere({ replica, registers }: ServeDeps, keys: readonly KeyHash[]): Promise<Answer> {
-  // Keep the tombstone of a key whose register has a value, which may be the one that the tombstone removed.
-  const droppable = keys.filter(([key]) => !registers.hasValue(key))
-  const dropIfUnchanged = ([key, hash]: KeyHash) =>
-    replica.drop(key, (bytes) => sameBytes(hashOfRecord(key, bytes), hash))
-
-  const dropped = await Promise.all(droppable.map(dropIfUnchanged))
-  return { type: 'done', isDone: dropped.every(Boolean) }
-}
-
-async function listHere(deps: ServeDeps, request: Request & { type: 'list' }): Promise<Answer> {
-  const { replica, listingHooks } = deps
-  const { prefix, after, limit, target } = request
-  const hooks = [...listingHooks].filter(([, other]) => other.startsWith(prefix) || prefix.startsWith(other))
-  if (hooks.length > 0) await Promise.allSettled(hooks.map(([prepare]) => prepare()))
-
-  const bytesOf = (key: string): Uint8Array | undefined => replica.bytesOf(key)
-  if (target === undefined) {
-    const cursor = after === '' ? undefined : after
-    return recordsPage(deps, replica.keys(prefix, cursor), bytesOf, limit)
-  }
-
-  const { keys, more } = replica.nameTargets.find(target, after)
-  const page = recordsPage(deps, keys, bytesOf, limit)
-  return { ...page, more: page.more || more }
-}
-
-/** As many records as one message carries; at least one, whatever its size. */
-function recordsPage(
-  { coverage, rings }: ServeDeps,
-  keys: Iterable<string>,
-  bytesOf: (key: string) => Uint8Array | undefined,
-  most: number = recordLimits.perMessage,
-): Answer & { type: 'records' } {
-  const state = { isNew: coverage.isNew, isReceiving: !coverage.isCurrent, epoch: rings.epoch }
-  const countMax = Math.min(most, recordLimits.perMessage)
-  const records: Carried[] = []
-  let sizeBytes = 0
-
-  for (const key of keys) {
-    const bytes = bytesOf(key)
-    if (!bytes) continue
-
-    sizeBytes += bytes.byteLength + key.length
-    const isFull = records.length >= countMax || sizeBytes > recordLimits.bytesPerMessage
-    if (isFull && records.length > 0) return { type: 'records', records, more: true, ...state }
-    records.push([key, bytes])
-  }
-  return { type: 'records', records, more: false, ...state }
-}
-
-function keysHere(replica: Replica, { partition, after }: Request & { type: 'keys' }): Answer {
-  const keys: KeyHash[] = []
-  for (const hash of replica.hashesIn(partition, after)) {
-    if (keys.length === recordLimits.hashesPerMessage) return { type: 'keys', keys, more: true }
-    keys.push(hash)
-  }
-  return { type: 'keys', keys, more: false }
 }

@@ -7,9 +7,7 @@ import type { Packed } from './disks/spread-files.ts'
 import type { Entry, Life } from './entry.ts'
 
 export type PendingBlock =
-  /**
-   * A small block, or a node (a block with links). With added disks, all but nodes may go into a pack (disks/packs.ts).
-   */
+  /** A small block, or a node (a block with links). With added disks, a small block may go into a pack instead. */
   | { kind: 'inline'; key: Uint8Array; bytes: Uint8Array; isNode: boolean }
   | { kind: 'file'; key: Uint8Array; sizeBytes: number; fileId: string }
   | { kind: 'reference'; key: Uint8Array; sizeBytes: number }
@@ -31,6 +29,9 @@ interface WriterLease {
  * Enters a block in the catalog, within a transaction, and returns the files to delete. If another writer has stored
  * the block meanwhile, the existing copy normally stays. The new copy replaces it if the new one is in a clone, or if
  * the existing one is on an absent disk or only a reference to a user's file.
+ *
+ * `packed` is the block's place in a pack, if it was written to one. The catalog treats a pack like a clone, since both
+ * are files with many blocks.
  */
 export function applyPendingBlock(
   catalog: Catalog,
@@ -41,11 +42,7 @@ export function applyPendingBlock(
   const { key } = pending
   const old = catalog.listed(key)
 
-  // Caching a block leaves its generation as it is. A new one gets 0, which is older than every lease, so no lease
-  // protects it.
-  const oldGeneration = old?.generation ?? 0
-  const generation = lease.isCache ? oldGeneration : catalog.generation
-  const held = lease.isHeld ? { generation, isLeased: true } : old?.held
+  const { generation, held } = protectionOf(catalog, lease, old)
 
   if (pending.kind === 'touch' || keepsOldCopy(catalog, old, pending)) {
     if (old) catalog.set(key, { ...old, generation, held }, { old })
@@ -54,14 +51,26 @@ export function applyPendingBlock(
     return pending.kind === 'file' ? [{ key, fileId: pending.fileId }] : []
   }
 
-  // `since` is a generation in which the store already had the block, so a new copy inherits it.
-  const life = { generation, since: old?.since ?? lease.generation, held }
-  // The catalog has one kind of entry for both clones and packs.
+  // `since` says from when on the store has had the block. Replacing its copy does not change that.
+  const since = old?.since ?? lease.generation
+  const life = { generation, since, held }
   const entry: Entry = packed ? { kind: 'cloned', ...packed, ...life } : newEntry(catalog, pending, life)
   catalog.set(key, entry, { old })
 
   const replacesFile = pending.kind === 'cloned' && old?.kind === 'file'
   return replacesFile ? [{ key, fileId: old.fileId }] : []
+}
+
+/** The fields of an entry that say which leases protect the block, and whether it counts against the offered space. */
+function protectionOf(catalog: Catalog, lease: WriterLease, old: Entry | undefined): Pick<Life, 'generation' | 'held'> {
+  // Caching a block leaves its generation as it is. A new one gets 0, which is older than every lease, so no lease
+  // protects it.
+  const oldGeneration = old?.generation ?? 0
+  const generation = lease.isCache ? oldGeneration : catalog.generation
+  if (!lease.isHeld) return { generation, held: old?.held }
+
+  // `isLeased` records that a write has made the block count, and not a garbage collection.
+  return { generation, held: { generation, isLeased: true } }
 }
 
 function keepsOldCopy(catalog: Catalog, old: Entry | undefined, pending: PendingBlock): boolean {

@@ -1,9 +1,11 @@
-// Deferred changes of the catalog against a model: readers see them at once, and a crash loses only those after the last commit.
+// Deferred changes of the catalog against a model: readers see them at once, and a crash loses only those after the
+// last commit.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { Catalog } from '../../../src/content/store/catalog.ts'
-import { MemoryDisk, openMemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { openMemoryDisk } from '../../../src/content/store/open-memory-disk.ts'
 import { CatalogTable } from '../../../src/content/store/table.ts'
 
 const key = fc.constantFrom('a', 'b', 'c', 'd', 'é', '😀')

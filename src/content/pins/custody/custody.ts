@@ -17,11 +17,20 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { TableOperation } from '../../../core/ports.ts'
 import type { Rights } from '../../../core/rights.ts'
 import type { NamedRoots, Reason } from '../../../core/roots.ts'
-import { rowAfter, rowsBelow } from '../../../core/rows.ts'
 import { compareManifests } from '../groups/manifest.ts'
-import { isOfPin, type Pin, prefixOfSet } from '../pin.ts'
+import { isOfPin, type Pin } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
-import { type CustodyEntry, entries, type Observed, observations, type Rank, wholeMs } from './formats.ts'
+import {
+  entryPrefix,
+  entryWrite,
+  historyDeletion,
+  historyWrite,
+  keysWithHistory,
+  nameOf,
+  readEntries,
+  readHistory,
+} from './custody-rows.ts'
+import { type CustodyEntry, type Observed, observations, type Rank, wholeMs } from './formats.ts'
 import { SnapshotJournal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 import { compareRanks, isSafeMove, rankOf, observe as updatedHistory } from './rules.ts'
@@ -35,11 +44,6 @@ export interface Copy {
   root: CID
   isHeld: boolean
 }
-
-/** The prefix of an entry's table key, which is also the name under which the store keeps its root. */
-const prefix = 'custody/'
-const observedPrefix = 'observed/'
-const nameOf = ({ key, root }: Pick<CustodyEntry, 'key' | 'root'>): string => `${prefix}${key} ${root}`
 
 export class Custody {
   readonly journal: SnapshotJournal
@@ -74,7 +78,7 @@ export class Custody {
       if (!named.kept(name)) await named.keep(name, CID.parse(entry.root))
     }
 
-    const namesWithoutEntry = named.names(prefix).filter((name) => !table.get(name))
+    const namesWithoutEntry = named.names(entryPrefix).filter((name) => !table.get(name))
     await named.release(namesWithoutEntry, { kind: 'leftover' })
     return custody
   }
@@ -96,23 +100,16 @@ export class Custody {
 
   /** The local history of a record; undefined if it has none. */
   observed(key: string): Observed | undefined {
-    const bytes = this.#deps.table.get(observedPrefix + key)
-    return bytes && observations.decode(bytes)
+    return readHistory(this.#deps.table, key)
   }
 
   observedKeys(keyPrefix: string, { after, limit }: { after?: string | undefined; limit?: number } = {}): string[] {
-    const { from, to } = rowsBelow(observedPrefix + keyPrefix)
-    const start = after === undefined ? from : rowAfter(observedPrefix + after)
-    const bounds = { from: start, to, ...(limit && { limit }) }
-    return Array.from(this.#deps.table.range(bounds), ([row]) => row.slice(observedPrefix.length))
+    return keysWithHistory(this.#deps.table, keyPrefix, { after, limit })
   }
 
   /** Lists the entries. `of` limits them to one record or one set. */
   entries(of?: { key: string } | { set: string }): CustodyEntry[] {
-    if (!of) return this.#entriesBelow('')
-    if ('set' in of) return this.#entriesBelow(prefixOfSet(of.set))
-
-    return this.#entriesBelow(`${of.key} `).filter(({ key }) => key === of.key)
+    return readEntries(this.#deps.table, of)
   }
 
   heldRoots(): CID[] {
@@ -136,7 +133,7 @@ export class Custody {
       const writes = this.#journalWrites(key, pin, { isComplete, completeRank: after.rank, nowMs })
 
       const hasChanged = !before || !equals(observations.encode(before), observations.encode(after))
-      if (hasChanged) writes.push(observationWrite(key, after))
+      if (hasChanged) writes.push(historyWrite(key, after))
 
       if (writes.length > 0) await this.#deps.table.write(writes)
       if (!before) this.onChange(key)
@@ -176,6 +173,7 @@ export class Custody {
       const { copies, rank } = updatedHistory(this.observed(key), key, copy.pin, this.#nowMs())
       if (this.isActive && !isSafeMove(this.#deps.rights, copies, provers)) await this.#keep(copy)
 
+      // Record in the journal that this machine no longer follows the group, and so knows no current state.
       const writes = this.journal.changes(key, { subject: undefined, rank, isDropped: true }, this.#nowMs())
       if (writes.length > 0) await this.#deps.table.write(writes)
     })
@@ -205,13 +203,13 @@ export class Custody {
   forgetIfUnused(key: string, isHere: () => boolean): Promise<void> {
     return this.#turns.run(key, async () => {
       if (isHere() || this.journal.has(key) || this.entries({ key }).length > 0) return
-      await this.#deps.table.write([{ delete: observedPrefix + key }])
+      await this.#deps.table.write([historyDeletion(key)])
     })
   }
 
   /**
-   * The journal's entries for the *subject* of a folder's group: the folder state that its record names. That state
-   * becomes current here only once its blocks are stored. Until then, it merely outdates the previous one.
+   * Records in the journal which state of a folder its group's record names (the `subject`). If all blocks of that
+   * state are stored here, it becomes the current one. Otherwise the journal only marks the previous state as outdated.
    */
   #journalWrites(
     key: string,
@@ -226,24 +224,15 @@ export class Custody {
     return this.journal.outdatedWrites(key, { subject, rank: rankOf(pin) }, nowMs)
   }
 
-  #entriesBelow(start: string): CustodyEntry[] {
-    const rows = this.#deps.table.range(rowsBelow(prefix + start))
-    return Array.from(rows, ([, value]) => entries.decode(value))
-  }
-
   async #keep({ key, pin, root, isHeld }: Copy): Promise<void> {
     const { table, named } = this.#deps
     const atMs = this.#nowMs()
     const history = updatedHistory(this.observed(key), key, pin, atMs)
 
-    // The entry gets the highest rank that was complete here. The record's rank counts too, but only if the record
-    // describes this root: it may already name the next manifest.
-    const isRootOfRecord = pin.cid === root.toString()
-    const usesRecordRank = isRootOfRecord && compareRanks(rankOf(pin), history.rank) > 0
-    const rank = usesRecordRank ? rankOf(pin) : history.rank
+    const rank = rankOfEntry(root, pin, history)
     const entry = { key, root: root.toString(), rank, atMs, isHeld }
 
-    const rows = table.prepare([{ put: nameOf(entry), value: entries.encode(entry) }, observationWrite(key, history)])
+    const rows = table.prepare([entryWrite(entry), historyWrite(key, history)])
     await named.keep(nameOf(entry), root, { rows })
     this.onChange(key)
   }
@@ -253,6 +242,13 @@ export class Custody {
   }
 }
 
-function observationWrite(key: string, observed: Observed): TableOperation {
-  return { put: observedPrefix + key, value: observations.encode(observed) }
+/**
+ * The highest rank that was complete here. The record's own rank counts too, unless the record already names the
+ * manifest that replaces `root`.
+ */
+function rankOfEntry(root: CID, pin: Pin, history: Observed): Rank {
+  if (pin.cid !== root.toString()) return history.rank
+
+  const recordRank = rankOf(pin)
+  return compareRanks(recordRank, history.rank) > 0 ? recordRank : history.rank
 }

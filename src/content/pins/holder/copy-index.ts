@@ -27,6 +27,7 @@ import {
   mayReplicaBeDormant,
   type ReplicaRow,
 } from './copy-rows.ts'
+import { ReplicaTotals } from './replica-totals.ts'
 import { Residency } from './residency.ts'
 
 /** A pin or group that this machine holds or is fetching. */
@@ -62,11 +63,11 @@ export abstract class CopyIndex {
   readonly #deps: CopyIndexDeps
   protected readonly replicas = new Map<string, Replica>()
   readonly #groups = new Set<Replica>()
-  readonly #incomplete = new Set<Replica>()
   protected readonly own = new Map<string, Pin>()
-  /** The sizes of the replicas in memory. See `heldBytes`, `openBytes` and `brokenBytes`. */
-  readonly #bytes = { held: 0, open: 0, broken: 0 }
-  /** The complete replicas that are not in memory. */
+  readonly #totals = new ReplicaTotals<Replica>()
+  /**
+   * The complete replicas that are not in memory. At first these are all, until the subclass loads some with `read`.
+   */
   readonly #dormant: { count: number; sizeBytes: number }
   #hasDormant: boolean
   /** The dormant replicas that lack a block, although their rows say that they are complete. */
@@ -82,7 +83,10 @@ export abstract class CopyIndex {
     const removed = rows.tally.totalOf(copyKinds.removed)
     const own = rows.tally.totalOf(copyKinds.own)
     this.#dormant = { count: held.count + removed.count, sizeBytes: held.sizeBytes + removed.sizeBytes }
-    this.#hasDormant = rows.isStored && Math.max(this.#dormant.count, own.count) > most
+
+    // If all copies fit in memory, the subclass loads them all, and none is dormant.
+    const fitsInMemory = Math.max(this.#dormant.count, own.count) <= most
+    this.#hasDormant = rows.isStored && !fitsInMemory
   }
 
   /** False as long as every copy has been in memory. */
@@ -92,7 +96,7 @@ export abstract class CopyIndex {
 
   /** Bytes of the complete replicas, as if no block were in two of them. */
   get heldBytes(): number {
-    return this.#bytes.held + this.#dormant.sizeBytes
+    return this.#totals.bytes.held + this.#dormant.sizeBytes
   }
 
   /** The part of `heldBytes` that is in dormant replicas. */
@@ -102,12 +106,12 @@ export abstract class CopyIndex {
 
   /** Like `heldBytes`, for the incomplete replicas. */
   get openBytes(): number {
-    return this.#bytes.open
+    return this.#totals.bytes.open
   }
 
   /** The part of `openBytes` that was complete before. */
   get brokenBytes(): number {
-    return this.#bytes.broken
+    return this.#totals.bytes.broken
   }
 
   get size(): number {
@@ -115,7 +119,7 @@ export abstract class CopyIndex {
   }
 
   get openCount(): number {
-    return this.#incomplete.size
+    return this.#totals.incomplete.size
   }
 
   /** The replicas in memory. */
@@ -129,9 +133,10 @@ export abstract class CopyIndex {
 
   /** The incomplete replicas. */
   open(): Iterable<Replica> {
-    return this.#incomplete
+    return this.#totals.incomplete
   }
 
+  /** Brings the copies of a dormant key into memory. */
   load(key: string): void {
     if (this.isDormant(key)) this.read(key)
   }
@@ -146,7 +151,7 @@ export abstract class CopyIndex {
     if (!this.isDormant(key)) return { replica: this.replicas.get(key), own: this.own.get(key) }
 
     const { replica, own } = this.#rowsOf(key)
-    return { replica: replica && this.#replicaFrom(key, replica), own }
+    return { replica: replica && this.#replicaFromRow(key, replica), own }
   }
 
   hasCopy(key: string): boolean {
@@ -179,7 +184,8 @@ export abstract class CopyIndex {
     if (!this.#hasDormant) return
 
     // The index lists the rows that cannot be dormant under `atStartMs`. Any later time is the end of a trash period.
-    for (const { row, dueMs } of this.rows.due(atStartMs + 1)) {
+    const firstTrashEndMs = atStartMs + 1
+    for (const { row, dueMs } of this.rows.due(firstTrashEndMs)) {
       const key = keyOfRow(row)
       if (this.isDormant(key)) yield { key, endMs: dueMs }
     }
@@ -194,7 +200,7 @@ export abstract class CopyIndex {
 
     // The row of a broken replica may still say that it is complete, as on a disk that refuses writes. So overwrite
     // the digest of its partition with a value that matches nothing.
-    const broken = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
+    const broken = this.#totals.incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
     const brokenKeys = [...broken.map(({ key }) => key), ...this.#brokenDormantKeys]
     const brokenPartitions = new Set(brokenKeys.map((key) => partitionOf(key)))
     for (const [index, partition] of partitions.entries()) {
@@ -268,7 +274,7 @@ export abstract class CopyIndex {
     if (own) this.own.set(key, own)
     if (!replica) return
 
-    this.add(this.#replicaFrom(key, replica, own))
+    this.add(this.#replicaFromRow(key, replica, own))
     this.#brokenDormantKeys.delete(key)
     if (replica.isHeld && !replica.pin.group) this.#countDormant(replica.pin.sizeBytes, -1)
   }
@@ -287,14 +293,15 @@ export abstract class CopyIndex {
     if (this.isBeingWritten(key) || (hasCopy && !this.rows.isStored)) return 'notYet'
 
     const stored = this.#rowsOf(key)
-    const isReplicaStored = hasSameRequests(stored.replica?.pin, replica?.pin)
+    // The rows must say the same as the memory, since they are all that remains.
+    const isReplicaStored = hasSameRequests(stored.replica?.pin, replica?.pin) && stored.replica?.isHeld !== false
     const isOwnStored = hasSameRequests(stored.own, own)
-    if (!isReplicaStored || !isOwnStored || stored.replica?.isHeld === false) return 'notYet'
+    if (!isReplicaStored || !isOwnStored) return 'notYet'
 
     if (hasCopy) this.#hasDormant = true
     this.own.delete(key)
     if (replica && stored.replica) {
-      this.#count(replica, -1)
+      this.#totals.remove(replica)
       this.replicas.delete(key)
       this.#countDormant(stored.replica.pin.sizeBytes, 1)
     }
@@ -306,21 +313,22 @@ export abstract class CopyIndex {
     this.#dormant.sizeBytes += sign * sizeBytes
   }
 
-  #replicaFrom(key: string, { pin, isHeld: isClaimed, wasHeld }: ReplicaRow, own?: Pin): Replica {
+  #replicaFromRow(key: string, { pin, isHeld: rowSaysHeld, wasHeld }: ReplicaRow, own?: Pin): Replica {
     const { roots, named } = this.#deps
     const replica = this.replicaOf(key, pin)
     const { cid } = replica
 
     // The row's claim to be complete counts only if the store still keeps the root, and no block is known to be lost.
     const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
-    const isHeld = isClaimed && hasRoot && !this.#brokenDormantKeys.has(key)
+    const isHeld = rowSaysHeld && hasRoot && !this.#brokenDormantKeys.has(key)
 
     // The oldest rows lack `wasHeld`. There, a root that no own copy explains shows that the replica was complete.
-    const hadRoot = wasHeld ?? (roots.has(cid) && !own)
+    const wasEverHeld = wasHeld ?? (roots.has(cid) && !own)
 
-    return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
+    return { ...replica, isHeld, wasHeld: isHeld || wasEverHeld, verified: pin.group && isHeld ? cid : undefined }
   }
 
+  /** A new replica, of which nothing has been fetched yet. */
   protected replicaOf(key: string, pin: Pin): Replica {
     const cid = CID.parse(pin.cid)
     const { sizeBytes } = pin
@@ -336,13 +344,13 @@ export abstract class CopyIndex {
     this.touch(replica.key)
     this.replicas.set(replica.key, replica)
     if (replica.pin.group) this.#groups.add(replica)
-    this.#count(replica, 1)
+    this.#totals.add(replica)
   }
 
   protected remove(replica: Replica): void {
     // Callers may still have the object, and must see that it is no longer held.
     this.change(replica, { isHeld: false })
-    this.#count(replica, -1)
+    this.#totals.remove(replica)
     this.replicas.delete(replica.key)
     this.#groups.delete(replica)
   }
@@ -354,26 +362,10 @@ export abstract class CopyIndex {
       return
     }
 
-    this.#count(replica, -1)
+    this.#totals.remove(replica)
     Object.assign(replica, change)
-    this.#count(replica, 1)
+    this.#totals.add(replica)
     this.touch(replica.key)
-  }
-
-  /** Adds a replica to the totals (`sign` 1), or takes it out of them (-1). */
-  #count(replica: Replica, sign: 1 | -1): void {
-    const { isHeld, wasHeld, verified, isPreferred, sizeBytes } = replica
-    if (!isHeld) {
-      if (sign > 0) this.#incomplete.add(replica)
-      else this.#incomplete.delete(replica)
-    }
-    if (isPreferred) return
-
-    // A group that is fetching a newer manifest still counts as held, because its verified one is complete.
-    const countsAsHeld = isHeld || verified !== undefined
-    if (countsAsHeld) this.#bytes.held += sign * sizeBytes
-    else this.#bytes.open += sign * sizeBytes
-    if (wasHeld && !countsAsHeld) this.#bytes.broken += sign * sizeBytes
   }
 }
 

@@ -1,7 +1,7 @@
 // The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. A *replica* is
 // this machine's copy of a pin or group. `isHeld` means that it is complete now, and `wasHeld` that it once was.
 //
-// 1. `hold` accepts or refuses a coordinator's request, and creates the replica.
+// 1. `hold` accepts or refuses a coordinator's request, and creates the replica (hold-requests.ts).
 // 2. `step` starts fetches for incomplete replicas, and for those that rechecks.ts has queued.
 // 3. A fetch (fetch.ts) calls back through `#attemptOf` to reserve space and to report. If it fails, `#onFailure`
 //    schedules a retry or gives up.
@@ -14,52 +14,29 @@ import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
-import type { Lease } from '../../../core/ports.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { counted, formatSize } from '../../../core/units.ts'
-import type { Context } from '../context.ts'
 import { DiskWatch } from '../disk-watch.ts'
-import { PinsError } from '../errors.ts'
 import { groupLimits, groupTimes } from '../groups/limits.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import { LossCheck } from '../loss-check.ts'
-import type { HolderProgress, HoldRequest, KeyedProgress } from '../messages.ts'
-import { decodePinOf, isOfPin, isWanted, type Pin, setOfKey } from '../pin.ts'
-import type { Reservation } from '../room.ts'
+import type { HolderProgress, HoldRequest } from '../messages.ts'
+import { isOfPin, isWanted, setOfKey } from '../pin.ts'
 import { oldestTrash } from '../trash.ts'
 import type { Attempt } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
-import {
-  admit,
-  afterFailure,
-  afterNoSpace,
-  currentState,
-  type FetchState,
-  isAddedAgain,
-  isFailing,
-  noObstacle,
-  noRoom,
-  progressOf,
-  retryNow,
-} from './decide.ts'
+import { afterFailure, type FetchState, isFailing, noObstacle, retryNow } from './decide.ts'
 import { fetchPin } from './fetch.ts'
 import { fetchBatch } from './fetch-batch.ts'
 import { fetchGroup } from './fetch-group.ts'
+import { FetchSpace } from './fetch-space.ts'
+import { FetchStates } from './fetch-states.ts'
+import { HoldRequests } from './hold-requests.ts'
 import { type Gate, HoldObstacles } from './obstacles.ts'
+import { type HolderDeps, ProgressReports } from './progress-reports.ts'
 import { FetchQueue } from './queue.ts'
 import { Rechecks } from './rechecks.ts'
 import { sourcesOf } from './sources.ts'
-
-interface HolderDeps extends Context {
-  /** Sends progress to the coordinators of these pins. It never rejects. */
-  sendProgress: (progress: readonly KeyedProgress[]) => Promise<void>
-}
-
-/** Why this holder gave up a copy for lack of space. It applies only while `room.changes` still equals `changes`. */
-interface Refusal {
-  changes: number
-  why: string
-}
 
 /** Tells `DiskWatch` that a write has failed, so that it is not known how many bytes are needed. */
 const unknownNeed = 0
@@ -70,13 +47,13 @@ export class Holder extends WakeableWorker {
   readonly diskWatch: DiskWatch
   readonly queue: FetchQueue
   readonly #deps: HolderDeps
-  readonly #states = new WeakMap<Replica, FetchState>()
-  readonly #fetching = new Map<Replica, Pick<AbortController, 'abort'>>()
+  readonly #states = new FetchStates()
+  readonly #reports: ProgressReports
+  readonly #requests: HoldRequests
+  readonly #space: FetchSpace
   /** The running fetches and batches. Each takes one of the queue's slots. */
   readonly #running = new Set<Promise<void>>()
   readonly #rechecks: Rechecks
-  /** The latest refusal of each key. */
-  readonly #refused = new Lru<string, Refusal>(pinLimits.holdRefusalsMax)
   /** By folder, the monotonic time of the first request for one of its groups. */
   readonly #firstAskedAtMs = new Lru<string, number>(pinLimits.holdRefusalsMax)
   readonly #obstacles = new HoldObstacles((keys) => {
@@ -86,8 +63,6 @@ export class Holder extends WakeableWorker {
   readonly #accepting = new Set<string>()
   #trimmedAtMs = Number.NEGATIVE_INFINITY
   #queuedAtMs = Number.NEGATIVE_INFINITY
-  /** Resolves when all reports of `#setIncomplete` so far have been sent. */
-  #incompleteReports = Promise.resolve()
   #isClosed = false
 
   constructor(deps: HolderDeps, { concurrency }: { concurrency: number }) {
@@ -99,6 +74,16 @@ export class Holder extends WakeableWorker {
     this.losses = new LossCheck(deps, (broken) => this.#onBlocksLost(broken))
     this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
     this.#rechecks = new Rechecks(deps, this.losses, () => this.wake())
+
+    const states = this.#states
+    const wake = () => this.wake()
+    const giveUp = (replica: Replica) => this.release(replica, { kind: 'unfinished' })
+    const evictTrash = (needBytes: number, signal: AbortSignal) => this.#evictTrash(needBytes, signal)
+
+    const reports = new ProgressReports(deps, { states, losses: this.losses, wake })
+    this.#reports = reports
+    this.#requests = new HoldRequests(deps, { states, reports, rechecks: this.#rechecks, wake, giveUp })
+    this.#space = new FetchSpace(deps, { states, reports, evictTrash })
 
     deps.holdings.residency.onCrowded = () => this.wake()
     deps.holdings.residency.keepWhile((key) => this.#isInUse(key))
@@ -113,14 +98,11 @@ export class Holder extends WakeableWorker {
 
     const failing = waiting.find((replica) => this.isFailing(replica))
     const reason = failing ? `; ${failing.cid}: ${this.stateOf(failing).why}` : ''
-    return `${holds}; fetches ${this.#fetching.size} of ${waiting.length} more${reason}`
+    return `${holds}; fetches ${this.#states.fetching.size} of ${waiting.length} more${reason}`
   }
 
   stateOf(replica: Replica): FetchState {
-    const last = this.#states.get(replica)
-    const state = currentState(replica, last)
-    if (state !== last) this.#states.set(replica, state)
-    return state
+    return this.#states.of(replica)
   }
 
   isFailing(replica: Replica): boolean {
@@ -131,7 +113,7 @@ export class Holder extends WakeableWorker {
   async hold(request: HoldRequest): Promise<HolderProgress> {
     this.#accepting.add(request.key)
     try {
-      return await this.#accept(request)
+      return await this.#requests.accept(request)
     } catch (error) {
       const isFull = codeOf(error) === 'STORE_FULL'
       if (isFull) this.diskWatch.add(request.key, unknownNeed)
@@ -144,7 +126,7 @@ export class Holder extends WakeableWorker {
   /** Makes fetches of a set's groups wait for `gate`, until the result is disposed of. Running fetches restart. */
   gate(set: string, gate: Gate): Disposable {
     for (const replica of this.#deps.holdings.groups()) {
-      if (setOfKey(replica.key) === set) this.#restart(replica, 'its folder was opened again')
+      if (setOfKey(replica.key) === set) this.#states.restart(replica, 'its folder was opened again')
     }
 
     this.wake()
@@ -155,7 +137,7 @@ export class Holder extends WakeableWorker {
    * Call when a disk has gone or returned. Restarts all fetches, which may be waiting for blocks that are here again.
    */
   restartFetches(): void {
-    for (const replica of this.#deps.holdings.open()) this.#restart(replica, 'a disk has gone or returned')
+    for (const replica of this.#deps.holdings.open()) this.#states.restart(replica, 'a disk has gone or returned')
     this.#obstacles.retry()
     this.wake()
   }
@@ -175,14 +157,14 @@ export class Holder extends WakeableWorker {
     const replica = this.#deps.holdings.get(key)
     if (!replica) return
 
-    this.#update(replica, { auditor, retryAtMs: 0 })
-    void this.#setIncomplete([replica])
+    this.#states.update(replica, { auditor, retryAtMs: 0 })
+    void this.#reports.setIncomplete([replica])
   }
 
   async release(replica: Replica, reason: Reason): Promise<void> {
     this.#rechecks.queued.delete(replica)
     if (this.isFailing(replica) && !this.stateOf(replica).isFull) this.#obstacles.noteHindered(replica.key)
-    this.#abort(replica, 'the copy is not needed here any more')
+    this.#states.abort(replica, 'the copy is not needed here any more')
 
     await this.#deps.holdings.release(replica, reason)
     if (replica.wasHeld || replica.pin.group) this.#deps.room.noteReleased()
@@ -197,7 +179,7 @@ export class Holder extends WakeableWorker {
     const needsRefill = this.queue.isEmpty || nowMs - this.#queuedAtMs >= pinTimes.holdQueueMs
     if (needsRefill) this.#fillQueue(nowMs)
     this.#startQueued()
-    if (this.#fetching.size === 0) this.#rechecks.noteNoFetches()
+    if (this.#states.fetching.size === 0) this.#rechecks.noteNoFetches()
 
     if (this.#rechecks.isExaminingDormant) {
       const delayMs = hasExaminedSlice ? pinTimes.slicePauseMs : pinTimes.holdQueueMs
@@ -211,7 +193,7 @@ export class Holder extends WakeableWorker {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#rechecks.close()
-    for (const replica of this.#fetching.keys()) this.#abort(replica, 'this peer is stopping')
+    for (const replica of this.#states.fetching.keys()) this.#states.abort(replica, 'this peer is stopping')
     await Promise.all([...this.#running, this.losses[Symbol.asyncDispose]()])
   }
 
@@ -222,7 +204,7 @@ export class Holder extends WakeableWorker {
   /** Starts fetches until the slots are taken or the queue is empty. */
   #startQueued(): void {
     while (this.#hasFreeSlot && !this.#isClosed) {
-      const next = this.queue.next(this.#fetching.keys())
+      const next = this.queue.next(this.#states.fetching.keys())
       if (next.length === 0) break
 
       const due = next.filter((replica) => this.#isWaiting(replica) || this.#rechecks.queued.has(replica))
@@ -242,124 +224,19 @@ export class Holder extends WakeableWorker {
 
   #isInUse(key: string): boolean {
     const { replica } = this.#deps.holdings.peek(key)
-    const isBusy = replica !== undefined && (this.#fetching.has(replica) || this.#rechecks.queued.has(replica))
+    const isBusy = replica !== undefined && (this.#states.fetching.has(replica) || this.#rechecks.queued.has(replica))
     return isBusy || this.#accepting.has(key)
-  }
-
-  /** Decides whether to hold the pin. If so, it creates or updates the replica, which the worker then fetches. */
-  async #accept(request: HoldRequest): Promise<HolderProgress> {
-    const { key, others } = request
-    const { holdings, membership, room } = this.#deps
-    const pin = decodePinOf(key, request.pin)
-
-    const existing = holdings.get(key)
-    const lastRefusal = this.#refused.get(key)
-    const isStillRefused = lastRefusal?.changes === room.changes
-    const refusal = isStillRefused ? lastRefusal.why : undefined
-    const admission = admit({ pin, others }, existing, { self: membership.self, space: room, refusal })
-    if (admission.action === 'refuse') {
-      if (existing && admission.releases) await this.release(existing, { kind: 'unfinished' })
-      return { state: 'full', doneBytes: 0, why: admission.why, root: undefined }
-    }
-
-    const mayNotFit = admission.needsSpace && room.verdict(holdings.openBytes + pin.sizeBytes) !== 'fits'
-    const becomesPreferred = existing && admission.isPreferred && !existing.isPreferred
-    if (becomesPreferred) this.#update(existing, { retryAtMs: 0 })
-
-    // Note the count of rewrites before this request updates the replica.
-    const rewritesBefore = existing?.pin.group?.rewrites ?? 0
-    const replica = await holdings.take(key, pin)
-    if (isAddedAgain(replica, this.stateOf(replica), pin))
-      this.#restart(replica, 'the content was added again', noObstacle)
-    if (mayNotFit) this.#markFullUntilMeasured(replica, pin, lastRefusal)
-
-    const wasRewritten = pin.group !== undefined && pin.group.rewrites > rewritesBefore
-    return await this.#applyRequest(replica, pin, request, { wasRewritten })
-  }
-
-  /**
-   * Reports `full` until the fetch has measured how much of the content is here already. Meanwhile the coordinator may
-   * choose another member.
-   */
-  #markFullUntilMeasured(replica: Replica, pin: Pin, lastRefusal: Refusal | undefined): void {
-    const why = lastRefusal?.why ?? 'checking which blocks are already stored'
-    const isUndecided = !lastRefusal || this.#deps.room.mayFitLater(pin.sizeBytes)
-    this.#update(replica, { isFull: true, isUndecided, why })
-  }
-
-  /** Stores the pin of an accepted request, schedules the work that it asks for, and returns the answer. */
-  async #applyRequest(
-    replica: Replica,
-    pin: Pin,
-    { key, others, from, again }: HoldRequest,
-    { wasRewritten }: { wasRewritten: boolean },
-  ): Promise<HolderProgress> {
-    const { holdings, clock, log } = this.#deps
-
-    // Tolerate a failed write, because an unwritable disk may still hold the content. But if the group has locks, do
-    // not report the copy as complete until they are stored.
-    let hasUnsavedLocks = false
-    await holdings.noteRecord(replica, pin).catch((error: unknown) => {
-      hasUnsavedLocks = pin.group?.locks !== undefined
-      log.debug(`could not save the state of ${key}: ${sentenceOf(error)}`)
-    })
-
-    const { readAtMs } = this.#update(replica, { others, from, askedAtMs: clock.monotonicMs() })
-
-    // After a failed audit, the coordinator sets `again` in every request until the next audit. One full read of the
-    // replica answers them all, so do not repeat a recent one.
-    if (again && clock.monotonicMs() - readAtMs > pinTimes.rereadLeastMs) {
-      await this.#setIncomplete([replica])
-      holdings.unverify(replica)
-    } else if (again && pin.group) {
-      this.#rechecks.add(replica)
-    }
-
-    // The running fetch may be waiting for a block that the rewritten group no longer needs.
-    if (wasRewritten) this.#abort(replica, 'the group was rewritten')
-
-    if (!replica.isHeld) this.wake()
-    return this.#progressOf(replica, { hasUnsavedLocks })
-  }
-
-  #update(replica: Replica, change: Partial<FetchState>): FetchState {
-    const state = { ...this.stateOf(replica), ...change }
-    this.#states.set(replica, state)
-    return state
-  }
-
-  #abort(replica: Replica, why: string): void {
-    this.#fetching.get(replica)?.abort(new Error(why))
-  }
-
-  #restart(replica: Replica, why: string, more: Partial<FetchState> = {}): void {
-    this.#update(replica, { ...retryNow, ...more })
-    this.#abort(replica, why)
-  }
-
-  /**
-   * The progress to report. A complete copy shows as `fetching` while a loss is being checked, or if its locks could
-   * not be stored. The coordinator asks again.
-   */
-  #progressOf(replica: Replica, { hasUnsavedLocks = false } = {}): HolderProgress {
-    const progress = progressOf(replica, this.stateOf(replica))
-    const isWithheld = replica.isHeld && (hasUnsavedLocks || this.losses.isRunning)
-    return isWithheld ? { ...progress, state: 'fetching' } : progress
-  }
-
-  #report(replicas: readonly Replica[]): Promise<void> {
-    return this.#deps.sendProgress(replicas.map((replica) => ({ key: replica.key, ...this.#progressOf(replica) })))
   }
 
   /** Retries fetches whose obstacle is gone, and notifies their coordinators, which would not ask for minutes. */
   async #retry(keys: readonly string[]): Promise<void> {
     const { holdings, room, sendProgress } = this.#deps
-    // This makes the refusals in `#refused` obsolete.
+    // A refusal for lack of space applies only until this counter changes (hold-requests.ts).
     room.changes++
 
     const incompleteKeys = keys.filter((key) => !holdings.get(key)?.isHeld)
     const replicas = incompleteKeys.flatMap((key) => holdings.get(key) ?? [])
-    for (const replica of replicas) this.#update(replica, { ...retryNow, ...noObstacle })
+    for (const replica of replicas) this.#states.update(replica, { ...retryNow, ...noObstacle })
     this.wake()
 
     await sendProgress(
@@ -367,38 +244,19 @@ export class Holder extends WakeableWorker {
     )
   }
 
-  /**
-   * Marks replicas as incomplete and reports that. Resolves when this report and all earlier ones have been sent to the
-   * coordinators. The report does not wait for the disk, which may be failing.
-   */
-  async #setIncomplete(replicas: readonly Replica[]): Promise<void> {
-    const { holdings, log } = this.#deps
-    const heldReplicas = replicas.filter(({ isHeld }) => isHeld)
-    if (heldReplicas.length === 0) return await this.#incompleteReports
-
-    this.#deps.store.whole?.forget()
-    for (const replica of heldReplicas) this.#update(replica, { doneBytes: 0 })
-    const storing = Promise.all(heldReplicas.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
-      log.debug(`could not mark damaged copies as incomplete on disk: ${sentenceOf(error)}`),
-    )
-
-    this.#incompleteReports = Promise.all([this.#incompleteReports, this.#report(heldReplicas)]).then(() => {})
-    await Promise.all([storing.then(() => this.wake()), this.#incompleteReports])
-  }
-
   /** Called with the replicas that have lost a block. */
   #onBlocksLost(broken: readonly Replica[]): Promise<void> {
     for (const replica of broken) {
       this.#rechecks.add(replica)
       // Abort a group's running fetch. It began before the loss, so it would count the lost block as present.
-      if (replica.pin.group) this.#abort(replica, 'a block was lost')
+      if (replica.pin.group) this.#states.abort(replica, 'a block was lost')
     }
-    return this.#setIncomplete(broken)
+    return this.#reports.setIncomplete(broken)
   }
 
   #fillQueue(nowMs: number): void {
     const isDue = (replica: Replica): boolean =>
-      this.stateOf(replica).retryAtMs <= nowMs && !this.#fetching.has(replica)
+      this.stateOf(replica).retryAtMs <= nowMs && !this.#states.fetching.has(replica)
     const missing = [...this.#deps.holdings.open()].filter((replica) => this.#isWaiting(replica) && isDue(replica))
     const toRecheck = [...this.#rechecks.queued].filter((replica) => replica.isHeld && isDue(replica))
 
@@ -407,7 +265,7 @@ export class Holder extends WakeableWorker {
   }
 
   #isWaiting(replica: Replica): boolean {
-    return !replica.isHeld && !this.#fetching.has(replica) && this.#deps.holdings.has(replica)
+    return !replica.isHeld && !this.#states.fetching.has(replica) && this.#deps.holdings.has(replica)
   }
 
   /** The delay until the next retry is due and the queue may be refilled. */
@@ -426,7 +284,7 @@ export class Holder extends WakeableWorker {
 
   #start(replica: Replica): void {
     const stop = new AbortController()
-    this.#fetching.set(replica, stop)
+    this.#states.fetching.set(replica, stop)
     // The fetch also serves as the replica's recheck, if one is queued.
     const isDoubted = this.#rechecks.queued.delete(replica)
 
@@ -438,7 +296,7 @@ export class Holder extends WakeableWorker {
         return stop.signal.aborted ? undefined : this.#onFailure(replica, error)
       })
       .finally(() => {
-        this.#fetching.delete(replica)
+        this.#states.fetching.delete(replica)
         this.#running.delete(running)
         this.wake()
       })
@@ -455,7 +313,7 @@ export class Holder extends WakeableWorker {
         aborted.add(replica)
         if (aborted.size === replicas.length) stop.abort(why)
       }
-      this.#fetching.set(replica, { abort })
+      this.#states.fetching.set(replica, { abort })
     }
 
     const allSources = replicas.flatMap((replica) => this.#sourcesOf(replica))
@@ -470,7 +328,7 @@ export class Holder extends WakeableWorker {
     const running = fetchBatch(this.#deps, batch)
       .then((wasRead) => {
         if (!wasRead) return
-        for (const replica of replicas) this.#update(replica, { readAtMs: clock.monotonicMs() })
+        for (const replica of replicas) this.#states.update(replica, { readAtMs: clock.monotonicMs() })
       })
       .catch((error: unknown) =>
         log.debug(`a batch of ${replicas.length} pins failed; fetching them one by one: ${sentenceOf(error)}`),
@@ -486,11 +344,11 @@ export class Holder extends WakeableWorker {
   /** Reports the replicas that the batch has completed. Each of the others is fetched alone next time. */
   #noteBatchEnded(replicas: readonly Replica[]): void {
     for (const replica of replicas) {
-      this.#fetching.delete(replica)
-      if (!replica.isHeld) this.#update(replica, { isAlone: true, readAtMs: Number.NEGATIVE_INFINITY })
+      this.#states.fetching.delete(replica)
+      if (!replica.isHeld) this.#states.update(replica, { isAlone: true, readAtMs: Number.NEGATIVE_INFINITY })
     }
 
-    void this.#report(replicas.filter(({ isHeld }) => isHeld))
+    void this.#reports.send(replicas.filter(({ isHeld }) => isHeld))
   }
 
   async #fetch(attempt: Attempt): Promise<void> {
@@ -499,7 +357,7 @@ export class Holder extends WakeableWorker {
 
     // If it is too early for this group, end the attempt. The group is queued again at `retryAtMs`.
     const retryAtMs = this.#firstFetchAtMs(replica)
-    this.#update(replica, { retryAtMs })
+    this.#states.update(replica, { retryAtMs })
     if (retryAtMs > this.#deps.clock.monotonicMs()) return
 
     await this.#obstacles.pass(replica, signal)
@@ -512,19 +370,19 @@ export class Holder extends WakeableWorker {
       isDoubted,
       signal,
       sources: () => this.#sourcesOf(replica),
-      reserve: (needBytes, lease) => this.#reserve(replica, { needBytes, lease, signal }),
+      reserve: (needBytes, lease) => this.#space.reserve(replica, { needBytes, lease, signal }),
       onExempt: () => {
-        if (this.stateOf(replica).isFull) this.#update(replica, noObstacle)
+        if (this.stateOf(replica).isFull) this.#states.update(replica, noObstacle)
       },
       onProgress: (doneBytes) => {
-        this.#update(replica, { doneBytes })
+        this.#states.update(replica, { doneBytes })
       },
-      onIncomplete: () => this.#setIncomplete([replica]),
+      onIncomplete: () => this.#reports.setIncomplete([replica]),
       onDiskFull: (needBytes) => this.diskWatch.add(replica.key, needBytes),
       onComplete: (wasRead) => {
-        if (wasRead) this.#update(replica, { readAtMs: this.#deps.clock.monotonicMs() })
-        if (replica.isHeld) this.#update(replica, { doneBytes: replica.sizeBytes, why: undefined, failures: 0 })
-        void this.#report([replica])
+        if (wasRead) this.#states.update(replica, { readAtMs: this.#deps.clock.monotonicMs() })
+        if (replica.isHeld) this.#states.update(replica, { doneBytes: replica.sizeBytes, why: undefined, failures: 0 })
+        void this.#reports.send([replica])
       },
     }
   }
@@ -546,43 +404,6 @@ export class Holder extends WakeableWorker {
 
   #sourcesOf(replica: Replica): PeerInfo[] {
     return sourcesOf(this.#deps.membership, replica.pin, this.stateOf(replica))
-  }
-
-  /** Reserves space for a fetch. Returns undefined if the fetch must wait for space. Throws NO_ROOM. */
-  async #reserve(
-    replica: Replica,
-    { needBytes, lease, signal }: { needBytes: number; lease: Lease; signal: AbortSignal },
-  ): Promise<Reservation | undefined> {
-    const { room } = this.#deps
-
-    let verdict = room.verdict(needBytes)
-    if (verdict === 'full' && (await this.#evictTrash(needBytes, signal))) verdict = 'later'
-    if (verdict !== 'fits') {
-      this.#noteNoSpace(replica, needBytes, verdict)
-      return undefined
-    }
-
-    const { isFull } = this.#update(replica, { waits: 0 })
-    if (isFull) {
-      this.#update(replica, noObstacle)
-      void this.#report([replica])
-    }
-
-    return room.reserve(needBytes, lease)
-  }
-
-  /** Makes the replica wait for space. Throws NO_ROOM if the fetch is to fail instead. */
-  #noteNoSpace(replica: Replica, needBytes: number, verdict: 'later' | 'full'): void {
-    const { room, clock } = this.#deps
-
-    const { hasFailed, state } = afterNoSpace(this.stateOf(replica), verdict, clock.monotonicMs())
-    this.#update(replica, state)
-    if (hasFailed) throw new PinsError('NO_ROOM', noRoom(needBytes, room))
-
-    if (this.stateOf(replica).isUndecided && !room.mayFitLater(needBytes)) {
-      this.#update(replica, { isUndecided: false, why: noRoom(needBytes, room) })
-      void this.#report([replica])
-    }
   }
 
   /**
@@ -611,7 +432,7 @@ export class Holder extends WakeableWorker {
     const why = sentenceOf(error)
     const failure = { code, why, hasPartial: holdings.hasPartial(replica) }
     const { action, state } = afterFailure(replica, this.stateOf(replica), failure, clock.monotonicMs())
-    this.#update(replica, { ...state, isUndecided: false })
+    this.#states.update(replica, { ...state, isUndecided: false })
 
     log.debug(`could not fetch a complete copy of ${replica.cid}: ${why}`)
     if (code === 'STORE_FULL') this.diskWatch.add(replica.key, unknownNeed)
@@ -620,16 +441,16 @@ export class Holder extends WakeableWorker {
     if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()
 
     if (action === 'retry' && replica.isHeld) {
-      this.#update(replica, { doneBytes: 0 })
+      this.#states.update(replica, { doneBytes: 0 })
       await holdings.incomplete(replica).catch(logged(this.#deps.log, 'mark a copy as incomplete'))
     }
 
-    void this.#report([replica])
+    void this.#reports.send([replica])
     if (action === 'retry') return
 
     await this.release(replica, { kind: 'unfinished' }).catch((refusal: unknown) =>
       log.debug(`${replica.cid} was not released: ${sentenceOf(refusal)}`),
     )
-    this.#refused.set(replica.key, { changes: room.changes, why })
+    this.#requests.noteGivenUp(replica.key, why)
   }
 }

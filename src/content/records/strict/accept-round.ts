@@ -13,6 +13,13 @@ import { type AskVoter, type Quorum, type Vote, type VoteDeps, vote } from './vo
 
 type Proposal = Request & { type: 'propose' }
 
+/**
+ * The voters that know that their vote completes the majority:
+ * - `all`, if one vote is a majority;
+ * - `others`, if two votes are a majority and this member votes first. The others are asked once it has answered.
+ */
+type Deciders = 'all' | 'others' | 'none'
+
 export class AcceptRounds {
   readonly #deps: VoteDeps & { rings: Rings }
   /** Durations of this member's last votes. The shortest estimates the disk's latency without queuing. */
@@ -35,26 +42,24 @@ export class AcceptRounds {
     const { membership, peers, rings } = this.#deps
     const { epoch } = rings
 
-    // `decidesIn` tells a voter that its vote completes the majority. If one vote is a majority, every vote does.
-    const decidingProposal: Proposal = { ...proposal, decidesIn: epoch }
-    const isOneVoteEnough = quorum.need === 1
-
     const isVoter = quorum.owners.includes(membership.self)
-    const ownVote = isVoter ? this.#voteHere(isOneVoteEnough ? decidingProposal : proposal) : undefined
+    const deciders = this.#decidersOf(quorum, { mayVoteFirst: isVoter && !isFinal })
 
-    // If two votes are a majority and this member votes first, each other vote completes the majority.
-    const votesFirst = ownVote && !isFinal && quorum.need === 2 && this.#isDiskFast()
-    const ownAcceptance = votesFirst ? ownVote.then(({ type }) => type === 'done').catch(() => false) : undefined
+    // A voter that gets this form stores the value in its replica, if it owns the key in the ring with this epoch.
+    const decidingProposal: Proposal = { ...proposal, decidesIn: epoch }
 
-    // For each voter that got the deciding proposal, a function that says whether its replica now has the value.
+    const ownProposal = deciders === 'all' ? decidingProposal : proposal
+    const ownVote = isVoter ? this.#voteHere(ownProposal) : undefined
+    const firstVoteAccepted = deciders === 'others' ? isAccepted(ownVote!) : undefined
+
+    // The caller uses these functions to find out which replicas need no further copy.
     const stored = new Map<PeerId, () => Promise<boolean>>()
 
     const ask: AskVoter = async (peer, options) => {
       const isSelf = peer === membership.self
-      let followsOwnVote = false
-      if (ownAcceptance && !isSelf) followsOwnVote = await ownAcceptance
+      let isDeciding = deciders === 'all'
+      if (deciders === 'others' && !isSelf) isDeciding = await firstVoteAccepted!
 
-      const isDeciding = isOneVoteEnough || followsOwnVote
       const request = isDeciding ? decidingProposal : proposal
       const answering = ownVote && isSelf ? ownVote : peers.ask(peer, request, options)
       if (isDeciding) stored.set(peer, () => isStored(answering))
@@ -70,6 +75,12 @@ export class AcceptRounds {
     return { ...accepted, early: { epoch, stored } }
   }
 
+  #decidersOf({ need }: Quorum, { mayVoteFirst }: { mayVoteFirst: boolean }): Deciders {
+    if (need === 1) return 'all'
+    if (need === 2 && mayVoteFirst && this.#isDiskFast()) return 'others'
+    return 'none'
+  }
+
   #isDiskFast(): boolean {
     return Math.min(...this.#ownVotesMs) <= strictTimes.ownVoteMs
   }
@@ -81,6 +92,10 @@ export class AcceptRounds {
     if (answer.type === 'done') this.#ownVotesMs = [...this.#ownVotesMs.slice(1), clock.monotonicMs() - startedMs]
     return answer
   }
+}
+
+function isAccepted(answering: Promise<Answer>): Promise<boolean> {
+  return answering.then(({ type }) => type === 'done').catch(() => false)
 }
 
 /**

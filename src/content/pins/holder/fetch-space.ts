@@ -1,0 +1,65 @@
+// Reserves space for a holder's fetch. If there is too little, it empties the trash, makes the fetch wait, or fails it.
+// `afterNoSpace` in decide.ts chooses between waiting and failing.
+
+import type { Lease } from '../../../core/ports.ts'
+import type { Context } from '../context.ts'
+import { PinsError } from '../errors.ts'
+import type { Reservation } from '../room.ts'
+import type { Replica } from './copy-index.ts'
+import { afterNoSpace, noObstacle, noRoom } from './decide.ts'
+import type { FetchStates } from './fetch-states.ts'
+import type { ProgressReports } from './progress-reports.ts'
+
+interface FetchSpaceParts {
+  states: FetchStates
+  reports: ProgressReports
+  /** Releases replicas in the trash to make room. Resolves to true if there were any. */
+  evictTrash: (needBytes: number, signal: AbortSignal) => Promise<boolean>
+}
+
+export class FetchSpace {
+  readonly #deps: Context
+  readonly #holder: FetchSpaceParts
+
+  constructor(deps: Context, holder: FetchSpaceParts) {
+    this.#deps = deps
+    this.#holder = holder
+  }
+
+  /** Reserves space for a fetch. Returns undefined if the fetch must wait for space. Throws NO_ROOM. */
+  async reserve(
+    replica: Replica,
+    { needBytes, lease, signal }: { needBytes: number; lease: Lease; signal: AbortSignal },
+  ): Promise<Reservation | undefined> {
+    const { room } = this.#deps
+
+    let verdict = room.verdict(needBytes)
+    if (verdict === 'full' && (await this.#holder.evictTrash(needBytes, signal))) verdict = 'later'
+    if (verdict !== 'fits') {
+      this.#noteNoSpace(replica, needBytes, verdict)
+      return undefined
+    }
+
+    const { isFull } = this.#holder.states.update(replica, { waits: 0 })
+    if (isFull) {
+      this.#holder.states.update(replica, noObstacle)
+      void this.#holder.reports.send([replica])
+    }
+
+    return room.reserve(needBytes, lease)
+  }
+
+  /** Makes the replica wait for space. Throws NO_ROOM if the fetch is to fail instead. */
+  #noteNoSpace(replica: Replica, needBytes: number, verdict: 'later' | 'full'): void {
+    const { room, clock } = this.#deps
+
+    const { hasFailed, state } = afterNoSpace(this.#holder.states.of(replica), verdict, clock.monotonicMs())
+    this.#holder.states.update(replica, state)
+    if (hasFailed) throw new PinsError('NO_ROOM', noRoom(needBytes, room))
+
+    if (this.#holder.states.of(replica).isUndecided && !room.mayFitLater(needBytes)) {
+      this.#holder.states.update(replica, { isUndecided: false, why: noRoom(needBytes, room) })
+      void this.#holder.reports.send([replica])
+    }
+  }
+}
