@@ -2,23 +2,22 @@
 //
 // Suppose that one machine renames `a` to `b` and creates a new `a`, while another adds `a/x`. The old `a` is then a
 // *replaced* directory, and `x` belongs in `b`. But the new `a` may have new files too, so an entry follows only if it
-// was written by a machine that still had the old directory at that path. There are three ways to find such entries:
+// was written by a machine that still had the old directory at that path. This file handles two cases:
 //
 // - `unseenMove` and `replacedIn`: two states are merged. The *renamer* has the move, and the *editor* the new file.
 // - `replacedBefore`: this disk adds a file, and the state already has a move that the disk has not applied yet.
-// - `movesOfUnwritten`: this disk makes the move, and the state already has a file that the disk has not written yet.
+//
+// stranded-unwritten.ts handles the third, in which this disk makes the move.
 //
 // A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, a
 // tag lists the dots of one version, and a state's version vector says which dots it has seen. A `Departure` is the
 // write (`by`) that took a directory from its `path`.
-import type { Edit, TaggedPath } from '../types.ts'
-import { isDiscarded } from './discarded-paths.ts'
-import { hasSeen, isAmong, isSameContent, keyOfDot, type Side } from './entries.ts'
+import type { Edit } from '../types.ts'
+import { hasSeen, isSameContent, keyOfDot, type Side } from './entries.ts'
 import { departureOfReplaced, departuresOfReplaced, targetsOfReplaced } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import type { Departure } from './renames.ts'
-import { parseTag } from './tags.ts'
 import type { Directory, Entry, Row, State, Version } from './types.ts'
 
 /** Entries that have to follow a replaced directory. */
@@ -103,18 +102,21 @@ export async function replacedIn(nodes: Nodes, departure: Departure, renamer: Si
  * their paths, or have their own recorded renames.
  */
 function isAddition({ live, past }: Row, knownRow: Row | undefined, { vector }: Side): boolean {
+  // Without a live entry, only the paths below this one matter. They are searched if the renamer lacks the name.
   if (live.length === 0) return knownRow === undefined
 
   const hasKnownContent = ({ item }: Entry): boolean =>
     item.type !== 'folder' && knownRow?.live.some((known) => isSameContent(known.item, item)) === true
   if (live.some((entry) => hasSeen(vector, entry.dot) || hasKnownContent(entry))) return false
 
-  // If the editor has overwritten a version that the renamer knows, the row is an edit and not an addition.
-  const isOverwrittenUnseen = ({ dot, by: endedBy }: Version): boolean => {
-    const knowsItsEnd = endedBy !== undefined && hasSeen(vector, endedBy)
-    return hasSeen(vector, dot) && !knowsItsEnd
-  }
-  return !past.some(isOverwrittenUnseen)
+  // If the editor has overwritten a version that is current for the renamer, the row is an edit and not an addition.
+  return !past.some((version) => isCurrentFor(vector, version))
+}
+
+/** True if a state with this vector has seen the write of a version, but not the write that ended it. */
+function isCurrentFor(vector: Side['vector'], { dot, by: endedBy }: Version): boolean {
+  const hasSeenEnd = endedBy !== undefined && hasSeen(vector, endedBy)
+  return hasSeen(vector, dot) && !hasSeenEnd
 }
 
 /**
@@ -143,138 +145,4 @@ export async function replacedBefore(
     replaced.push({ ...departure, added })
   }
   return replaced
-}
-
-/**
- * Handles `edits` that move and replace a directory while other machines' changes in it have reached the state
- * `before`, but not yet this disk. Those changes belong to the moved directory, since it was the only one at its path
- * in that state. Returns the moves that take them there.
- */
-export async function movesOfUnwritten(
-  nodes: Nodes,
-  { before, after }: Transition,
-  edits: readonly Edit[],
-  isUnwritten: (path: string) => boolean,
-): Promise<Move[]> {
-  const directories = directoriesReplacedBy(edits)
-  if (directories.length === 0) return []
-
-  const rows = await rowsAt(nodes, before.top, new Set(directories.map(({ path }) => path)))
-  const currentDirectories = directories.filter(({ path, tag }) => isCurrentVersion(rows.get(path), tag))
-
-  const search = new UnwrittenSearch(nodes, edits, isUnwritten)
-  const replaced: Replaced[] = []
-  for (const departure of await departuresOfReplaced(nodes, after.top, currentDirectories)) {
-    // The search fills `added` for this directory, and `search.changed` for all of them.
-    const added: Replaced['added'] = new Map()
-    await search.collect(departure.path, rows.get(departure.path)!.below, added)
-    if (added.size > 0) replaced.push({ ...departure, added })
-  }
-
-  const ofChanged = await movesOfChanged(nodes, { before, after }, edits, search.changed)
-  const ofAdded = await movesOfAdded(nodes, after.top, replaced)
-  const moves = [...ofChanged, ...ofAdded]
-
-  // Move only the entries that are still current. The edits may have ended some, such as conflict copies.
-  const rowsAfter = await rowsAt(nodes, after.top, new Set(moves.map(({ path }) => path)))
-  return moves.map((move) => {
-    const live = rowsAfter.get(move.path)?.live ?? []
-    return { ...move, entries: move.entries.filter((entry) => isAmong(live, entry)) }
-  })
-}
-
-/** The directories that the edits replace with unrelated ones. */
-function directoriesReplacedBy(edits: readonly Edit[]): TaggedPath[] {
-  const directories: TaggedPath[] = []
-  // `isDistinct` says that a different item has taken over the path from the version with the tag `before`.
-  for (const { path, before: tag, now, isDistinct } of edits) {
-    if (isDistinct && tag && now?.type === 'folder') directories.push({ path, tag })
-  }
-  return directories
-}
-
-/** True if a row has live entries, and the tag names all of them. */
-function isCurrentVersion(row: Row | undefined, tag: string): boolean {
-  const live = row?.live ?? []
-  return live.length > 0 && live.every(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
-}
-
-/** Searches moved directories for the additions and edits of other machines that the moving disk had not written. */
-class UnwrittenSearch {
-  /** The rows of files that other machines have edited, with only those edits as live entries. */
-  readonly changed = new Map<string, Row>()
-  readonly #nodes: Nodes
-  readonly #edits: ReadonlyMap<string, Edit>
-  readonly #isUnwritten: (path: string) => boolean
-
-  constructor(nodes: Nodes, edits: readonly Edit[], isUnwritten: (path: string) => boolean) {
-    this.#nodes = nodes
-    this.#edits = new Map(edits.map((edit) => [edit.path, edit]))
-    this.#isUnwritten = isUnwritten
-  }
-
-  /** Adds the entries that follow the directory at `parentPath` to `added`. */
-  async collect(parentPath: string, directory: Directory | undefined, added: Replaced['added']): Promise<void> {
-    const names = directory?.items ? directory.names : undefined
-
-    for await (const group of this.#nodes.groups(names)) {
-      for (const [name, row] of group) {
-        const path = `${parentPath}/${name}`
-        const edit = this.#edits.get(path)
-        const remoteEntries = row.live.filter((entry) => !edit || isUnknownTo(edit, entry))
-        const areAllFiles = remoteEntries.length > 0 && remoteEntries.every(({ item }) => item.type !== 'folder')
-        const replacesVersionOnDisk = edit?.before !== undefined
-
-        if (!replacesVersionOnDisk && this.#isUnwritten(path)) {
-          // Another machine has added this path. It follows the directory, with whatever was added below it.
-          if (remoteEntries.length > 0) added.set(path, remoteEntries)
-          await this.collect(path, row.below, added)
-        } else if (edit?.isDistinct && areAllFiles) {
-          // Another machine has edited a file that has left this path on the disk. The edit follows the file's own
-          // rename if there is one, and otherwise the directory.
-          this.changed.set(path, { ...row, live: remoteEntries })
-          added.set(path, remoteEntries)
-        }
-      }
-    }
-  }
-}
-
-/** True if an entry is neither the version that the disk had before an edit, nor equal to what it has afterwards. */
-function isUnknownTo({ before: oldTag, now: newItem }: Edit, { dot, item }: Entry): boolean {
-  if (oldTag && parseTag(oldTag).dots.has(keyOfDot(dot))) return false
-  if (newItem && isSameContent(newItem, item)) return false
-  return true
-}
-
-/** The moves of other machines' edits (the live entries of `changed`) to where `edits` rename those files. */
-async function movesOfChanged(
-  nodes: Nodes,
-  { before, after }: Transition,
-  edits: readonly Edit[],
-  changed: ReadonlyMap<string, Row>,
-): Promise<Move[]> {
-  const renames: (TaggedPath & { to: string })[] = []
-  for (const { path: to, from, now } of edits) {
-    if (!from || !changed.has(from.path)) continue
-    if (now?.type !== 'folder' && !isDiscarded(from.path, to)) renames.push({ ...from, to })
-  }
-
-  const rows = await rowsAt(nodes, after.top, new Set(renames.map(({ to }) => to)))
-
-  return renames.map(({ path, tag, to }) => {
-    const { live, past } = changed.get(path)!
-    const { dots } = parseTag(tag)
-    const renamedVersion = past.find(({ dot }) => dots.has(keyOfDot(dot)))
-
-    // The rename has just written the file's old content at the target. The other machine's edit replaces that.
-    const isOutdated = ({ dot, item }: Entry): boolean => {
-      if (!renamedVersion) return false
-      const isFromEdits = !hasSeen(before.vector, dot)
-      return isFromEdits && isSameContent(item, renamedVersion.item)
-    }
-
-    const atTarget = rows.get(to)?.live ?? []
-    return { path, to, entries: live, outdated: atTarget.filter(isOutdated) }
-  })
 }

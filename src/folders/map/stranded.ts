@@ -25,17 +25,10 @@ import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { type Departure, departureOf, destinationsOf, lastOf, type Stranded, successorOf } from './renames.ts'
 import { isShown } from './shown.ts'
-import {
-  type Move,
-  movesOfAdded,
-  movesOfUnwritten,
-  type Replaced,
-  replacedBefore,
-  replacedIn,
-  unseenMove,
-} from './stranded-additions.ts'
+import { type Move, movesOfAdded, type Replaced, replacedBefore, replacedIn, unseenMove } from './stranded-additions.ts'
 import { movesOfEdits } from './stranded-edit-moves.ts'
 import { editedBefore, editedIn, type StrandedEdit } from './stranded-edits.ts'
+import { movesOfUnwritten } from './stranded-unwritten.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector, Version } from './types.ts'
 

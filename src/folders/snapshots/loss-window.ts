@@ -21,6 +21,12 @@ export interface Checkpoint extends Stored {
   lost: Dot[]
 }
 
+/** A pause is long if it is more than this many times as long as every later one. */
+const longPauseFactor = 4
+
+/** How many losses before a long pause may be ordinary edits: a tenth of all losses, and at least two. */
+const ordinaryEditsAmong = (lostCount: number): number => Math.max(2, lostCount / 10)
+
 const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
 
 export class LossWindow {
@@ -52,8 +58,8 @@ export class LossWindow {
   }
 
   /**
-   * The checkpoint at which a mass change began: the latest one that has lost the most files, if they are enough for a
-   * mass change.
+   * The checkpoint at which a mass change began: the latest one that still has all the lost files, or as many as any
+   * other. Undefined if they are too few for a mass change.
    *
    * If a few losses came long before the rest, they count as ordinary edits. For example, after 3 deletions, a long
    * pause and 100 more deletions, the start is the checkpoint before the 100, although the earlier one has lost 103.
@@ -63,10 +69,10 @@ export class LossWindow {
     const mostLost = Math.max(...lostCounts)
 
     return this.checkpoints.findLast((checkpoint, at) => {
-      const toleratedShortfall = this.#followsLongPause(at) ? Math.max(2, mostLost / 10) : 0
+      const ordinaryEdits = this.#followsLongPause(at) ? ordinaryEditsAmong(mostLost) : 0
       const lostCount = lostCounts[at]!
-      const hasLostMost = lostCount >= mostLost - toleratedShortfall
-      return hasLostMost && lostCount >= massThreshold(filesIn(checkpoint))
+      const coversWholeChange = lostCount >= mostLost - ordinaryEdits
+      return coversWholeChange && lostCount >= massThreshold(filesIn(checkpoint))
     })
   }
 
@@ -76,16 +82,16 @@ export class LossWindow {
     for (let later = at + 1; later < this.checkpoints.length; later++)
       longestLaterMs = Math.max(longestLaterMs, this.#pauseBefore(later))
 
-    return this.#pauseBefore(at) > Math.max(massLimits.pauseMs, 4 * longestLaterMs)
+    return this.#pauseBefore(at) > Math.max(massLimits.pauseMs, longPauseFactor * longestLaterMs)
   }
 
-  /** True while several files are being lost, which may become a mass change. */
+  /** True while a mass change may be building up: several files were lost, the last one recently. */
   isBuilding(nowMs: number): boolean {
     const isRecent = this.checkpoints.some(({ lastMs }) => nowMs - lastMs < massLimits.buildingMs)
     return isRecent && Math.max(...this.#lostCounts) >= massLimits.buildingFiles
   }
 
-  /** For each checkpoint, how many of its files have been lost since. A file that was written later is not its own. */
+  /** For each checkpoint, how many of the files in its state have been lost since. */
   get #lostCounts(): number[] {
     return this.checkpoints.map(({ state }, at) => {
       let count = 0
@@ -128,8 +134,9 @@ export class LossWindow {
   }
 
   /**
-   * The cost of merging a checkpoint into its predecessor: the pause between them, with each added file counted as a
-   * further pause of `checkpointMs`. Infinite if the merged one would span more than a quarter of the window.
+   * How likely a mass change is to begin at a checkpoint, so that merging it into its predecessor would lose that
+   * start. It is measured as a pause in milliseconds. Infinite if the merged one would span more than a quarter of the
+   * window.
    */
   #costOfMerging(at: number): number {
     const before = this.checkpoints[at - 1]!
@@ -137,7 +144,8 @@ export class LossWindow {
     if (checkpoint.lastMs - before.firstMs > massLimits.windowMs / 4) return Number.POSITIVE_INFINITY
 
     const addedFiles = Math.max(0, filesIn(checkpoint) - filesIn(before))
-    return this.#pauseBefore(at) + massLimits.checkpointMs * addedFiles
+    const costOfAddedFilesMs = massLimits.checkpointMs * addedFiles
+    return this.#pauseBefore(at) + costOfAddedFilesMs
   }
 }
 

@@ -1,29 +1,24 @@
 // Opens and closes a peer inside an application, with the listeners that the application's options ask for. Listeners
 // that are set only in config.json are opened by `potluck start`, and not here.
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { stayAwake } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { type AdjustableLog, adjustableLog, type Log, type LogLevel } from '../../base/log.ts'
+import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
-import { type Config, configKeys, parseSetting } from '../../peer/home/config.ts'
-import { settingWarning } from '../../peer/home/config-warnings.ts'
+import { type Config, parseSetting } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
-import { Home, homePath } from '../../peer/home/home.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { openPeer } from '../../peer/operations/open.ts'
 import { openProtocol, openProtocols } from '../servers/protocols.ts'
 import { openHubIndex, openServers, type ServersDeps } from '../servers/servers.ts'
 import { Calls, onAbort, signalFrom } from './calls.ts'
 import { wrongArgument } from './errors.ts'
+import { homeFrom, logFrom, settingsFrom } from './open-options.ts'
 import type { Options } from './options.ts'
 import { publicPeer } from './peer.ts'
 import type { Listener, Peer } from './types.ts'
 
 const freePort = '127.0.0.1:0'
 const temporarySettings = { listen: ['/ip4/127.0.0.1/tcp/0'], routing: freePort, mdns: false, upnp: false }
-const ownOptions = new Set(['home', 'temporary', 'log', 'signal'])
 
 interface Opened {
   local: LocalPeer
@@ -42,9 +37,9 @@ export async function open(options: Options): Promise<Peer> {
   // The caller's signal applies only while the peer opens.
   const controller = new AbortController()
   const { signal } = controller
-  await using opening = new Scope()
-  opening.defer(stayAwake())
-  if (callerSignal) opening.defer(onAbort(callerSignal, (error) => controller.abort(error)))
+  await using whileOpening = new Scope()
+  whileOpening.defer(stayAwake())
+  if (callerSignal) whileOpening.defer(onAbort(callerSignal, (error) => controller.abort(error)))
   signal.throwIfAborted()
 
   // What is opened in `resources` closes again if opening fails. On success, `move` hands it to the peer.
@@ -77,11 +72,15 @@ function handOver(parts: Opened, log: Log): Peer {
   const peer = publicPeer(local, calls, close)
   const warn = (error: unknown): void => log.warn(`the peer did not close cleanly: ${sentenceOf(error)}`)
 
+  // A `stop` request closes the peer. This is not awaited: the HTTP response must be sent before the listener closes.
   local.shutDown = async () => {
-    // Not awaited: the HTTP response to `stop` must be sent before the listener closes.
     Promise.try(peer.shutDown).catch(warn)
   }
+
+  // If the home directory disappears, the application's calls fail with that reason.
   void local.rpc.deps.store.homeGone.then((why) => calls.close(why))
+
+  // If the peer ends by itself, close its listeners and everything else too.
   local.ended.then(close).catch(warn)
 
   openedPeers.set(peer.identity, parts)
@@ -109,18 +108,19 @@ export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: O
   const existing = isConfigured && local.page.protocols[protocol]
   if (existing) return { address: existing, [Symbol.asyncDispose]: async () => {} }
 
-  await using opening = new Scope()
-  const listener = opening.use(await openProtocol(protocol, local, { address, log: logFrom(options.log) }))
+  // The listener closes again if the peer was closed meanwhile. Otherwise it closes with the peer, or when disposed of.
+  await using resources = new Scope()
+  const listener = resources.use(await openProtocol(protocol, local, { address, log: logFrom(options.log) }))
   calls.requireOpen()
 
-  const listenerScope = scope.use(opening.move())
+  const listenerScope = scope.use(resources.move())
   return { address: listener.address, [Symbol.asyncDispose]: () => listenerScope.close() }
 }
 
 async function openListeners(deps: ServersDeps, givenSettings: Partial<Config>): Promise<void> {
-  // Each of the application's settings counts as a flag, so a listener that cannot be opened is an error.
-  const flags = givenSettings
-  await openProtocols(deps, givenSettings, flags)
+  // A listener that is required makes opening fail if it cannot be opened. All that the application asks for are.
+  const required = givenSettings
+  await openProtocols(deps, givenSettings, required)
 
   const wantsHubIndex = deps.peer.settings.hub && (givenSettings.hub || givenSettings.routing)
   if (wantsHubIndex) {
@@ -135,61 +135,4 @@ async function openListeners(deps: ServersDeps, givenSettings: Partial<Config>):
   // The gateway serves links, so `links.home` needs one.
   const defaults = givenSettings['links.home'] ? { gateway: freePort } : {}
   await openServers(deps, { ...defaults, ...givenSettings })
-}
-
-const isGiven = (option: unknown): boolean => option !== undefined && option !== null
-
-async function homeFrom({ home, temporary }: Options, scope: Scope): Promise<Home> {
-  if (isGiven(temporary) && typeof temporary !== 'boolean') throw wrongArgument('temporary', 'a boolean', temporary)
-  if (isGiven(home) && typeof home !== 'string') throw wrongArgument('home', 'a path', home)
-
-  if (!temporary) return new Home(homePath(home as string | undefined, process.env))
-  if (typeof home === 'string')
-    throw new NodeError(
-      'CONFIG_INVALID',
-      "a temporary peer deletes its home directory, so the option 'home' is not allowed",
-    )
-
-  const path = await mkdtemp(join(tmpdir(), 'potluck-')).catch((cause: unknown) => {
-    throw new NodeError('HOME_INVALID', `cannot create a temporary home directory: ${sentenceOf(cause)}`, { cause })
-  })
-  scope.defer(() => rm(path, { recursive: true, force: true, maxRetries: 5 }))
-
-  return new Home(path)
-}
-
-/** Extracts and validates the settings in `options`, including inherited ones and getters. Throws CONFIG_INVALID. */
-function settingsFrom(options: Options, log: Log): Partial<Config> {
-  const settings: Options = {}
-  const keys = new Set([...Object.keys(options), ...Object.keys(configKeys)]).difference(ownOptions)
-
-  for (const key of keys) {
-    const value = options[key]
-    if (value === undefined) continue
-
-    settings[key] = parseSetting(key, value, 'createPeer')
-    const warning = settingWarning(key, value)
-    if (warning) log.warn(warning)
-  }
-
-  return settings
-}
-
-/**
- * Wraps the application's logger, which may lack levels, need its `this`, or throw. None of that may break the peer's
- * background work. It gets every level unless `log.level` is set, since most loggers have a filter of their own.
- */
-function logFrom(log: unknown): AdjustableLog {
-  const isObject = typeof log === 'object' || typeof log === 'function'
-  if (log && !isObject) throw wrongArgument('log', 'an object such as console', log)
-
-  const logAt = (level: LogLevel) => (sentence: string) => {
-    // There is nowhere left to report a failure of the log.
-    if (log) Promise.try(() => (log as Partial<Log>)[level]?.(sentence)).catch(() => {})
-  }
-
-  return adjustableLog(
-    { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') },
-    'debug',
-  )
 }

@@ -1,25 +1,17 @@
 // The folders of the cluster as a client with an access key may use them. Protocol adapters such as S3 and WebDAV reach
 // folders through this class, which checks the key's rights. A folder that is not open on this machine is opened
 // without a directory.
-//
-// A *grant* is what one access key allows. It *covers* the folders that it lists: private ones by ID, and plain ones by
-// name. A name can be used again after its folder was removed, so a key is also *bound* to the IDs of the plain folders
-// that it was made for. It can read a plain folder only if both hold.
+// grants.ts has the rules for a key's rights, which are its *grant*.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
-import { Scope } from '../../base/scope.ts'
-import { addStream } from '../../content/files/add/add.ts'
 import { type ReadOptions, readFile } from '../../content/files/read/read.ts'
-import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
 import { blockSpace, type DiskSpace, isSameDisk } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
-import { Block, CoreError, codecs } from '../../core/block.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
-import { limits } from '../../core/limits.ts'
 import type { AnswerCall, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { oldestEndMs } from '../../folders/map/trees.ts'
@@ -33,6 +25,8 @@ import type { Reading } from '../operations/reading.ts'
 import { bucketsOf } from './buckets.ts'
 import { answerForwarded } from './forward-answers.ts'
 import { forwardAnswers, forwardRequests } from './forward-messages.ts'
+import { covers, mayRead, onlyOverS3, refused, requireUse } from './grants.ts'
+import { ingestIntoStore, ingestSmallInMemory } from './ingest.ts'
 import type { Buckets, Ingested, Use } from './objects.ts'
 import { UploadHosts, type UploadHostsDeps } from './upload-hosts.ts'
 
@@ -164,7 +158,9 @@ export class ServedFolders {
     requireUse(grant, idOrName, use, name)
     await this.#requireBound(grant, folder, { signal })
 
-    if (use === 'write' || folder.access === 'none') folder.requireRunning()
+    // `requireRunning` refuses a paused or read-only folder, and one to which this machine has lost its access.
+    const isRevoked = folder.access === 'none'
+    if (use === 'write' || isRevoked) folder.requireRunning()
     if (use === 'write' && mode !== 'both') throw refused(`the folder '${name}' is ${mode}-only on this machine`)
 
     if (!this.#caughtUp.has(folder)) await folder.catchUp(signal)
@@ -216,7 +212,7 @@ export class ServedFolders {
     await this.#deps.needFolders().requireMajority(name, options)
   }
 
-  /** For a key that is limited to some folders: creates one with an ID from which all members see that it is bound. */
+  /** Creates a folder for a key that is limited to some folders. The folder's ID shows that it belongs to that key. */
   async #createBound(grant: Grant, name: string, { signal }: Abortable): Promise<void> {
     const { needFolders, random } = this.#deps
     const id = ownFolderId(grant.id, Buffer.from(random.bytes(12)).toString('base64url'))
@@ -246,33 +242,13 @@ export class ServedFolders {
    * Stores bytes durably with the CID that a directory scan would give the same file. If `content` throws, nothing is
    * kept.
    */
-  async ingest({ store }: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
-    await using scope = new Scope()
-    await using writer = store.writer(scope.use(store.lease('put into a folder')))
-
-    try {
-      const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { ...options, profile: defaultProfile })
-      await writer.flush(options)
-      const kept = scope.move()
-      return { cid, dagBytes, sizeBytes, [Symbol.asyncDispose]: () => kept.close() }
-    } catch (error) {
-      this.#deps.collectSoon()
-      throw error
-    }
+  ingest(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+    return ingestIntoStore(folder, content, options, () => this.#deps.collectSoon())
   }
 
   /** Like `ingest`, for the content of one `Bucket.write`. Small content stays in memory, which saves a transaction. */
-  async ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
-    // Read until the content ends, or turns out to be too large for memory.
-    const chunks = content[Symbol.asyncIterator]()
-    let firstBytes = Buffer.alloc(0)
-    while (firstBytes.byteLength <= limits.inlineBytesMax) {
-      const { done, value } = await chunks.next()
-      if (done) return ingestedInMemory(firstBytes)
-      firstBytes = Buffer.concat([firstBytes, value])
-    }
-
-    return await this.ingest(folder, withFirstBytes(firstBytes, chunks), options)
+  ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+    return ingestSmallInMemory(content, (large) => this.ingest(folder, large, options))
   }
 
   /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */
@@ -287,52 +263,3 @@ export class ServedFolders {
     )
   }
 }
-
-function ingestedInMemory(bytes: Uint8Array): Ingested {
-  const block = Block.of(codecs.raw, bytes)
-  const sizeBytes = bytes.byteLength
-  return { block, cid: block.cid, sizeBytes, dagBytes: sizeBytes, [Symbol.asyncDispose]: async () => {} }
-}
-
-/** Puts the bytes that were already read from an iterator back in front of its remaining chunks. */
-async function* withFirstBytes(firstBytes: Uint8Array, rest: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
-  try {
-    yield firstBytes
-    yield* { [Symbol.asyncIterator]: () => rest }
-  } finally {
-    await rest.return?.()
-  }
-}
-
-/** Whether the key can read the folder with this name and these IDs. */
-function mayRead(grant: Grant, name: string, ids: readonly string[]): boolean {
-  const privateId = ids.find(isPrivateId)
-  if (privateId) return covers(grant, privateId)
-
-  return covers(grant, name) && isBoundTo(grant, ids)
-}
-
-/** Whether the grant lists `folder`, which is the ID of a private folder or the name of a plain one. */
-export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boolean {
-  return folders ? folders.has(folder) : !isPrivateId(folder)
-}
-
-/** Throws ROLE_REFUSED unless the grant allows this use. `folder` is as in `covers`. */
-function requireUse(grant: Grant, folder: string, use: Use, name: string): void {
-  if (!covers(grant, folder))
-    throw refused(
-      `this key has no access to the folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key with access`,
-    )
-
-  // `grant.folders` maps each folder to whether it is writable.
-  const isFolderReadOnly = grant.folders?.get(folder) === false
-  const isWritable = !grant.isReadOnly && !isFolderReadOnly
-  if (use !== 'write' || isWritable) return
-
-  // Outside S3, the grant of an append-only key is also marked as read-only.
-  const why = grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read'
-  throw refused(why)
-}
-
-const onlyOverS3 = 'this key is append-only, and can write only over S3'
-const refused = (why: string): CoreError => new CoreError('ROLE_REFUSED', why)

@@ -9,29 +9,31 @@ import { errno } from './errno.ts'
 import { mountLimits } from './limits.ts'
 import type { PeerCalls } from './protocol.ts'
 import { interim, readLimits } from './read-limits.ts'
+import { ReadRuns } from './read-runs.ts'
 
 interface ReadRange {
   cid: string
+  /** Where this read begins. */
   offset: number
+  /** Nothing is fetched beyond this offset, not even by read-ahead. The read itself may end earlier. */
   end: number
-}
-
-/** Consecutive reads of one open file. */
-interface Run {
-  cid: string
-  /** The offset at which the next read is expected. */
-  next: number
-  /** The bytes read since `startMs`. */
-  bytes: number
-  startMs: number
-  /** The index of the last chunk that was requested from the peer. */
-  asked: number
 }
 
 const { chunkBytes } = readLimits
 const chunkIndexOf = (offset: number): number => Math.floor(offset / chunkBytes)
-const keyOf = ({ cid, end }: ReadRange, index: number): string =>
-  `${cid}/${index}/${Math.min(end, (index + 1) * chunkBytes)}`
+
+/** A chunk's key in the cache. It includes where the chunk ends, because `end` can cut the same chunk short. */
+function keyOf({ cid, end }: ReadRange, index: number): string {
+  const chunkEnd = Math.min(end, (index + 1) * chunkBytes)
+  return `${cid}/${index}/${chunkEnd}`
+}
+
+/** Copies the bytes that a chunk and `into` have in common. Both offsets are positions in the file. */
+function copyOverlap(chunk: Uint8Array, chunkOffset: number, into: Uint8Array, intoOffset: number): void {
+  const overlapStart = Math.max(chunkOffset, intoOffset)
+  const intoEnd = intoOffset + into.byteLength
+  into.set(chunk.subarray(overlapStart - chunkOffset, intoEnd - chunkOffset), overlapStart - intoOffset)
+}
 
 export class RemoteReader {
   readonly #peer: PeerCalls
@@ -41,9 +43,8 @@ export class RemoteReader {
   )
   /** Requests that are under way, or have just failed. */
   readonly #requests = new Map<string, Promise<Uint8Array>>()
-  readonly #runs = new Map<number, Run>()
-  /** The handles that read ahead, and when they last did. */
-  readonly #readAheadAtMs = new Map<number, number>()
+  readonly #runs = new ReadRuns()
+  /** The reads for which a program is waiting. Each occupies a thread of FUSE. */
   #waitingReads = 0
 
   constructor({ peer, clock }: { peer: PeerCalls; clock: Clock }) {
@@ -58,15 +59,10 @@ export class RemoteReader {
     let hasEnded = false
 
     for (let index = chunkIndexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
-      // The chunk's position in `into`. It is negative if the read begins inside the chunk.
-      const start = index * chunkBytes - offset
-
       // Copy each chunk as soon as it is available, because the cache may free it later. Skip the copy if the read has
       // already failed, because FUSE may then have reused `into`.
       const copy = (chunk: Uint8Array): void => {
-        if (hasEnded) return
-        const requestedPart = chunk.subarray(Math.max(0, -start), into.byteLength - start)
-        into.set(requestedPart, Math.max(0, start))
+        if (!hasEnded) copyOverlap(chunk, index * chunkBytes, into, offset)
       }
 
       const chunk = this.#chunk(range, index)
@@ -76,36 +72,35 @@ export class RemoteReader {
 
     this.#readAhead(handle, range, into.byteLength)
     try {
-      if (awaitedChunks.length > 0) await this.#wait(Promise.all(awaitedChunks))
+      if (awaitedChunks.length > 0) await this.#countAsWaiting(Promise.all(awaitedChunks))
     } finally {
       hasEnded = true
     }
   }
 
   release(handle: number): void {
-    this.#runs.delete(handle)
-    this.#readAheadAtMs.delete(handle)
+    this.#runs.release(handle)
   }
 
   async readLink(cid: string): Promise<string> {
     const target = this.#cached(cid, async () => Buffer.from(await this.#peer.readLink(cid)))
-    return Buffer.from(await this.#wait(Promise.resolve(target))).toString()
+    return Buffer.from(await this.#countAsWaiting(Promise.resolve(target))).toString()
   }
 
-  #wait<T>(result: Promise<T>): Promise<T> {
+  #countAsWaiting<T>(result: Promise<T>): Promise<T> {
     this.#waitingReads++
     return result.finally(() => this.#waitingReads--)
   }
 
   #readAhead(handle: number, range: ReadRange, length: number): void {
     const nowMs = this.#clock.monotonicMs()
-    const run = this.#extendRun(handle, range, length, nowMs)
+    const run = this.#runs.extend(handle, range, length, nowMs)
     if (run.bytes < chunkBytes) return
 
-    this.#noteSequentialReader(handle, nowMs)
+    this.#runs.noteReadAhead(handle, nowMs)
 
     const current = chunkIndexOf(run.next - 1)
-    const lastWanted = Math.min(current + this.#chunksAhead(run, nowMs), chunkIndexOf(range.end - 1))
+    const lastWanted = Math.min(current + this.#runs.chunksAhead(run, nowMs), chunkIndexOf(range.end - 1))
     run.asked = Math.max(run.asked, current)
     while (run.asked < lastWanted && this.#requests.size < readLimits.waitingMax) {
       run.asked++
@@ -114,36 +109,6 @@ export class RemoteReader {
 
     // The reader has passed the chunk two before the current one, and the kernel has cached it.
     this.#free(keyOf(range, current - 2))
-  }
-
-  /** Adds a read to the handle's run, or starts a new run if the read is not sequential. */
-  #extendRun(handle: number, { cid, offset }: ReadRange, length: number, nowMs: number): Run {
-    let run = this.#runs.get(handle)
-
-    // A read within one chunk of the expected offset still counts as sequential, because the kernel's own read-ahead
-    // arrives slightly out of order.
-    if (run?.cid !== cid || Math.abs(offset - run.next) > chunkBytes)
-      run = { cid, next: offset, bytes: 0, startMs: nowMs, asked: 0 }
-    this.#runs.set(handle, run)
-
-    run.next = Math.max(run.next, offset + length)
-    run.bytes += length
-    return run
-  }
-
-  /** Records that a handle reads ahead, and forgets those that have become idle. */
-  #noteSequentialReader(handle: number, nowMs: number): void {
-    this.#readAheadAtMs.set(handle, nowMs)
-    for (const [other, atMs] of this.#readAheadAtMs) {
-      if (nowMs - atMs > readLimits.idleMs) this.#readAheadAtMs.delete(other)
-    }
-  }
-
-  /** As many chunks as the program reads in `aheadMs`, but no more than its share among all sequential readers. */
-  #chunksAhead(run: Run, nowMs: number): number {
-    const pacedBytes = run.bytes * Math.min(1, readLimits.aheadMs / (nowMs - run.startMs))
-    const fairChunks = Math.floor(readLimits.aheadChunks / this.#readAheadAtMs.size)
-    return Math.min(Math.ceil(pacedBytes / chunkBytes), fairChunks)
   }
 
   #free(key: string): void {
@@ -188,7 +153,10 @@ export class RemoteReader {
       } catch (error) {
         const code = codeOf(error)
         if (code !== interim.moving && code !== interim.stalled) throw error
-        if (code === interim.stalled && this.#waitingReads > readLimits.waitingMax) throw errno('EIO')
+
+        // Give up a stalled read if too many are waiting, so that FUSE keeps threads for other operations.
+        const isCrowded = this.#waitingReads > readLimits.waitingMax
+        if (code === interim.stalled && isCrowded) throw errno('EIO')
       }
     }
   }

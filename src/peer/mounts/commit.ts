@@ -20,28 +20,32 @@ export async function commitChanges(
   signal: AbortSignal,
   nowMs = 0,
 ): Promise<(string | null)[]> {
-  // A change has `isBeside` if its file was kept only on this machine until now. The mount has then never shown what
-  // the folder has at that path, so look that up in order not to replace it.
-  const besidePaths = changes.filter(({ isBeside }) => isBeside).map(({ path }) => path)
-  const unseenItems = await state.nodes.shownAtAll(state.state.top, besidePaths)
-  const puts = changes.map((change) => putOf(change, unseenItems.get(change.path)?.item, { options, nowMs }))
+  const currentItemsAt = (paths: string[]) => state.nodes.shownAtAll(state.state.top, paths)
+
+  // A file that was kept only on this machine (`isBeside`) has hidden whatever the folder has at its path. The user has
+  // never seen that item, so it must not be replaced.
+  const hiddenPaths = changes.filter(({ isBeside }) => isBeside).map(({ path }) => path)
+  const hiddenItems = await currentItemsAt(hiddenPaths)
+  const puts = changes.map((change) => putOf(change, hiddenItems.get(change.path)?.item, { options, nowMs }))
 
   // Delete a removed directory's S3 marker (the object `dir/`) too. A mount does not show the marker, and leaving it
   // would keep the directory in the folder.
-  const markerCandidates = await state.nodes.shownAtAll(state.state.top, possibleMarkerPaths(changes))
-  for (const [path, { item }] of markerCandidates) {
-    if (isMarker(path, item)) puts.push({ names: path.split('/'), item: undefined })
+  const markerDeletions: Put[] = []
+  for (const [path, { item }] of await currentItemsAt(possibleMarkerPaths(changes))) {
+    if (isMarker(path, item)) markerDeletions.push({ names: path.split('/'), item: undefined })
   }
 
   // With `isExact`, each put replaces only the version in its `before`, even if this machine has written a later one.
-  const tags = await state.put(puts, { signal, isExact: true })
+  const tags = await state.put([...puts, ...markerDeletions], { signal, isExact: true })
 
-  // The first entries of `puts` and `tags` correspond to `changes`. Those for markers follow them.
-  return changes.map(({ path }, at) => {
-    const isConflictCopy = puts[at]!.names.join('/') !== path
-    if (isConflictCopy) return null
-    return tags[at] || null
-  })
+  return changes.map((change, at) => newTagOf(change, puts[at]!, tags[at]))
+}
+
+/** The tag of the version that a change has left at its own path, or null if it has left none there. */
+function newTagOf(change: Change, put: Put, writtenTag: string | undefined): string | null {
+  const isConflictCopy = put.names.join('/') !== change.path
+  if (isConflictCopy || !writtenTag) return null
+  return writtenTag
 }
 
 /** A path that is deleted, or is now a file or link, may have been a directory. Returns the marker path for each. */
@@ -50,22 +54,22 @@ function possibleMarkerPaths(changes: readonly Change[]): string[] {
   return removals.map(({ path }) => `${path}/${markerName}`)
 }
 
-/** `unseen` is the folder's item at the same path. It is looked up only for a change with `isBeside`. */
+/** `hidden` is the folder's item that the changed file has hidden, if there is one. */
 function putOf(
   { path, before, now, from, isDistinct, isBeside }: Change,
-  unseen: Item | undefined,
+  hidden: Item | undefined,
   { options, nowMs }: { options: OpenFolder['options']; nowMs: number },
 ): Put {
   const names = path.split('/')
   const item = now && itemOf(now)
-  const isConflict = item && unseen && !isSameContent(unseen, item)
+  const isConflict = item && hidden && !isSameContent(hidden, item)
   if (!isConflict) {
     // `null` says that the change replaces no version.
     const replacedTag = isBeside ? null : before
     return { names, item, copyOfMs: now?.copyOfMs, before: replacedTag, from, isDistinct }
   }
 
-  // Keep both: the change goes beside the unseen item, under the name of a conflict copy.
+  // Keep both: the change goes beside the hidden item, under the name of a conflict copy.
   const copyOfMs = Math.round(nowMs)
   const copyName = conflictName(names.at(-1)!, machineOf(options), copyOfMs)
   return { names: names.with(-1, copyName), item, copyOfMs, before: null }

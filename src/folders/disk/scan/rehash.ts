@@ -1,6 +1,9 @@
 // Reads files that look unchanged and compares their hashes. This finds what `stat` cannot show: bit rot and writes
 // through a memory map. A pass over all files works in slices with long pauses, so that disks can sleep, and continues
 // after a restart where it stopped.
+//
+// The index marks a file `mayChangeUnseen` if a program may still write to it without changing its times. A pass
+// removes that mark once the file is closed and its content is as recorded.
 import { relative, sep } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -57,7 +60,7 @@ export class Rehash {
     return this.#unsavedDoneAtMs ?? this.#deps.index.rehash.doneAtMs
   }
 
-  /** True if a pass has ended in the current period of `times.batchEveryMs`. */
+  /** True if a pass has ended in the current batch: the period of `times.batchEveryMs` that includes this moment. */
   get isDoneForBatch(): boolean {
     return batchAt(this.doneAtMs ?? 0) === batchAt(this.#deps.clock.nowMs())
   }
@@ -66,8 +69,9 @@ export class Rehash {
     const { index } = this.#deps
     if (this.#unsavedDoneAtMs === undefined) return
 
-    // `opening` is the index's record that the folder was opened here. Without it there is no index to add to.
-    if (index.opening) await this.#saveProgress(index.rehash.after)
+    // The position of the pass stays as it is. This write only adds the end of the last pass.
+    const hasIndex = Boolean(index.opening)
+    if (hasIndex) await this.#saveProgress(index.rehash.after)
   }
 
   async #saveProgress(after: string | undefined): Promise<void> {
@@ -94,8 +98,7 @@ export class Rehash {
   async checkFilesAt(places: readonly string[]): Promise<void> {
     const { index, root } = this.#deps
     const paths = places.map((place) => relative(root.path, place).replaceAll(sep, '/'))
-    // An entry without a positive ctime is already marked to be read again.
-    const verified = paths.flatMap((path) => index.get(path) ?? []).filter(({ stat }) => stat.changedMs > 0)
+    const verified = paths.flatMap((path) => index.get(path) ?? []).filter(isVerified)
 
     const inspected = verified.length > 0 ? await this.#deps.inspector.at(verified.map(({ path }) => path)) : []
     const isAsBefore = (each: Inspected | Inaccessible, { stat }: IndexEntry): boolean =>
@@ -129,15 +132,17 @@ export class Rehash {
     const { files, root, inspector, databases, clock } = this.#deps
     const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
     const onDisk = await inspector.at(group.map(({ path }) => path))
-    const toHash = onDisk.filter(shouldRehash)
-    const entries = toHash.map(({ entry }) => entry)
-    const noLongerOpen = await this.#closedAmong(toHash)
+    const candidates = onDisk.filter(shouldRehash)
+    const entries = candidates.map(({ entry }) => entry)
+    const closedPaths = await this.#closedAmong(candidates)
 
     // Small files are hashed together, and the others one by one below.
     const small = entries.filter(isSmallWithoutJournal)
-    const absolutePaths = small.map(({ path }) => root.at(path))
-    const smallHashes = await files.addAll(run, absolutePaths)
-    const hashByEntry = new Map(small.map((entry, at) => [entry, smallHashes[at]]))
+    const results = await files.addAll(
+      run,
+      small.map(({ path }) => root.at(path)),
+    )
+    const hashesOfSmall = new Map(small.map((entry, at) => [entry, results[at]]))
 
     const changed: IndexEntry[] = []
     const toUnmark: IndexEntry[] = []
@@ -145,11 +150,12 @@ export class Rehash {
       const { path, item, stat } = entry
       // `databases.add` hashes any file, and includes the write-ahead log if it is an SQLite database. An unreadable
       // file counts as changed, so that a scan reports the reason.
-      const hashed = hashByEntry.get(entry) ?? (await databases.add(run, path, stat).catch(() => undefined))
+      const hashed = hashesOfSmall.get(entry) ?? (await databases.add(run, path, stat).catch(() => undefined))
       signal?.throwIfAborted()
 
-      if (item.type === 'file' && !hashed?.cid.equals(item.cid)) changed.push(entry)
-      else if (noLongerOpen.has(path)) toUnmark.push(entry)
+      const hasChanged = item.type === 'file' && !hashed?.cid.equals(item.cid)
+      if (hasChanged) changed.push(entry)
+      else if (closedPaths.has(path)) toUnmark.push(entry)
 
       if (clock.monotonicMs() >= untilMs) return { changed, toUnmark, stoppedAt: path }
     }
@@ -184,6 +190,11 @@ export class Rehash {
       await index.write(changes)
     })
   }
+}
+
+/** False if the entry is already marked to be read again. Such a mark replaces its ctime by 0 or -1. */
+function isVerified({ stat }: IndexEntry): boolean {
+  return stat.changedMs > 0
 }
 
 function isSmallWithoutJournal({ stat }: IndexEntry): boolean {

@@ -13,30 +13,28 @@ import type { Dags, FileEntry } from '../peer/dags.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import type { Dag } from '../pins/content.ts'
+import { type Claim, countableHolders, holdersByBlock, lacksCopies, noticedLosses } from './copy-counts.ts'
 
 type ClaimsDeps = Stage & { dags: Dags }
 
 /** The replication of the folder, as a status reports it. */
 type ReportedReplication = { state: string; copies: number; wanted: number; lost?: { versions: number } | undefined }
 
-/** The guarantee for a block: it may be lost only after `losses` of its copies have been lost in the run. */
+/**
+ * The guarantee for a block: it may be lost only once the run has destroyed `losses` of its copies in total. For
+ * example, a claim of 3 copies after 1 earlier loss gives 4.
+ */
 export interface Promised {
   losses: number
   /** The sentence that describes the claim from which the guarantee follows. */
   claim: string
 }
 
-interface Claim {
-  sentence: string
-  copies: number
-  wanted: number
-  /** The holders of each block when the call began. */
-  before: Map<string, Peer[]>
-}
-
 /** The parts of one state of the folder that a claim covers. */
 interface Covered {
+  /** The blocks that must have the claimed copies. */
   blocks: CID[]
+  /** The files that may get a guarantee if they do. */
   files: FileEntry[]
 }
 
@@ -75,7 +73,7 @@ export class Claims {
   /** Checks the status of a pin and returns it. Undefined if the cluster has no such pin. */
   async ofPin(peer: Peer, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
     const cids = blocks.map(({ cid }) => cid)
-    const before = this.#holdersByBlock(cids)
+    const before = holdersByBlock(this.#deps.ledger, cids)
 
     const asking = programOf(peer).peer.status(`${root}`)
     const info = await asking.catch((error: unknown) =>
@@ -128,18 +126,18 @@ export class Claims {
     ask: () => Promise<T>,
   ): Promise<T> {
     const { dags, history, ledger } = this.#deps
-    const firstState = state.cid
-    const before = this.#holdersByBlock(firstState ? dags.blocksOf(firstState) : [])
+    const firstRoot = state.cid
+    const before = holdersByBlock(this.#deps.ledger, firstRoot ? dags.blocksOf(firstRoot) : [])
 
     // The answer may be about any state that the folder had during the call.
-    const roots = firstState ? [firstState] : []
+    const roots = firstRoot ? [firstRoot] : []
     const stop = state.onChange(() => {
       if (state.cid) roots.push(state.cid)
     })
     const status = await ask().finally(stop)
 
     const copies = claimedCopiesOf(status)
-    if (!firstState || copies === 0) return status
+    if (!firstRoot || copies === 0) return status
 
     const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
     const claim = { sentence, copies, wanted: status.wanted, before }
@@ -147,7 +145,7 @@ export class Claims {
     const lostVersions = status.lost?.versions ?? 0
     const candidates = await Promise.all(roots.map((root) => this.#claimedIn(root, claim, lostVersions)))
     const candidateBlocks = candidates.map(({ blocks }) => blocks)
-    if (this.#judge(claim, candidateBlocks)) this.#guaranteeState(firstState, candidates[0]!.files, claim)
+    if (this.#judge(claim, candidateBlocks)) this.#guaranteeState(firstRoot, candidates[0]!.files, claim)
     return status
   }
 
@@ -157,7 +155,7 @@ export class Claims {
     this.#recordGuarantees(root.toString(), [root], claim)
 
     // If a file lacks the claimed copies, the status described a later state without that file.
-    const guaranteedFiles = files.filter(({ cid }) => !this.#lacksCopies(cid, claim))
+    const guaranteedFiles = files.filter(({ cid }) => !lacksCopies(this.#deps.ledger, cid, claim))
     for (const file of guaranteedFiles) this.#recordGuarantees(ownerOf(file), this.#deps.dags.blocksOf(file.cid), claim)
   }
 
@@ -168,39 +166,17 @@ export class Claims {
     const files = await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])
 
     // If the reported losses do not explain the files that lack copies, leave nothing out, so that the check fails.
-    const shortFiles = files.filter(({ cid }) => this.#lacksCopies(cid, claim))
+    const shortFiles = files.filter(({ cid }) => lacksCopies(this.#deps.ledger, cid, claim))
     const areReportedAsLost = shortFiles.length <= lostVersions && shortFiles.every(({ isCurrent }) => !isCurrent)
     if (!areReportedAsLost) return { blocks, files }
 
-    // If the status reports any lost version, guarantee only current files. The lost version cannot be identified for
-    // certain, since `#countableHolders` may still include its missing copies.
-    return {
-      blocks: blocks.filter((cid) => !shortFiles.some((file) => file.cid.equals(cid))),
-      files: files.filter(({ isCurrent }) => isCurrent || lostVersions === 0),
-    }
-  }
+    const isShortFile = (cid: CID): boolean => shortFiles.some((file) => file.cid.equals(cid))
+    const blocksToCheck = blocks.filter((cid) => !isShortFile(cid))
 
-  #holdersByBlock(cids: readonly CID[]): Map<string, Peer[]> {
-    return new Map(cids.map((cid) => [keyOfBlock(cid), this.#deps.ledger.holdersOf(cid)]))
-  }
-
-  /**
-   * The members that a claim may count as holders of the block: they had it at the start or end of the status call, or
-   * lost it but need not have detected that yet.
-   */
-  #countableHolders(cid: CID, { before }: Claim): Set<Peer> {
-    const { ledger } = this.#deps
-    return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
-  }
-
-  /** How many copies of a block were lost in this run, apart from losses that may still be undetected. */
-  #noticedLosses(cid: CID): number {
-    const { ledger } = this.#deps
-    return ledger.count(cid) - ledger.excusedFor(cid).length
-  }
-
-  #lacksCopies(cid: CID, claim: Claim): boolean {
-    return this.#countableHolders(cid, claim).size < claim.copies
+    // A lost version may not be among `shortFiles`, since a recent loss still counts as a copy. So if the status
+    // reports any, no earlier version gets a guarantee.
+    const filesToGuarantee = lostVersions === 0 ? files : files.filter(({ isCurrent }) => isCurrent)
+    return { blocks: blocksToCheck, files: filesToGuarantee }
   }
 
   /**
@@ -210,16 +186,16 @@ export class Claims {
   #judge(claim: Claim, candidates: CID[][]): boolean {
     const { judged } = this.#deps
     const firstCandidate = candidates[0]!
-    const wasDamaged = firstCandidate.some((cid) => this.#noticedLosses(cid) > 0)
+    const wasDamaged = firstCandidate.some((cid) => noticedLosses(this.#deps.ledger, cid) > 0)
     if (wasDamaged) judged.add(afterDamageChecker)
 
-    const isCorrect = candidates.some((cids) => cids.every((cid) => !this.#lacksCopies(cid, claim)))
+    const isCorrect = candidates.some((cids) => cids.every((cid) => !lacksCopies(this.#deps.ledger, cid, claim)))
     return judged.check(checker, isCorrect, () => this.#describeShortage(claim, firstCandidate))
   }
 
   #describeShortage(claim: Claim, cids: readonly CID[]): string {
-    const shortBlock = cids.find((cid) => this.#lacksCopies(cid, claim))!
-    const holderNames = Array.from(this.#countableHolders(shortBlock, claim), ({ name }) => name)
+    const shortBlock = cids.find((cid) => lacksCopies(this.#deps.ledger, cid, claim))!
+    const holderNames = Array.from(countableHolders(this.#deps.ledger, shortBlock, claim), ({ name }) => name)
     const where = holderNames.join(' ') || 'no machine'
     return `${claim.sentence}, but ${this.#deps.dags.nameOf(shortBlock)} is on ${where}`
   }
@@ -231,7 +207,7 @@ export class Claims {
     for (const cid of cids) {
       // Add the guaranteed copies to the losses so far. Leave out losses that may still be undetected, since the claim
       // may have counted those copies.
-      const losses = this.#noticedLosses(cid) + Math.min(copies, wanted)
+      const losses = noticedLosses(this.#deps.ledger, cid) + Math.min(copies, wanted)
 
       const key = keyOfBlock(cid)
       const earlierLosses = guarantees.get(key)?.losses ?? 0

@@ -24,7 +24,8 @@ import { counted } from '../../../core/units.ts'
 import { NetError } from '../errors.ts'
 import { rotationLimits } from './limits.ts'
 import { decodeRotation } from './rotation-message.ts'
-import { keysOf, peers, type Secrets, secretShape, withoutNulls } from './secrets.ts'
+import { peers, secretShape, withoutNulls } from './secret-shapes.ts'
+import { keysOf, type Secrets } from './secrets.ts'
 
 export interface HubRenewalDeps {
   network: Network

@@ -6,7 +6,8 @@ import type { Signer } from '../../../core/ports.ts'
 import { bytes, count, exactBytes, map, maybe, message, peerId } from '../../../core/shapes.ts'
 import { NetError } from '../errors.ts'
 import { deriveKeys } from './keys.ts'
-import { peers, type Rotation, type Secrets, secretShape, withoutNulls } from './secrets.ts'
+import { peers, secretShape, withoutNulls } from './secret-shapes.ts'
+import type { Rotation, Secrets } from './secrets.ts'
 
 const refuse = (what: string) => new NetError('ROTATION_REFUSED', `another member sent a new secret with ${what}`)
 

@@ -12,25 +12,12 @@ import { sameBytes } from '../../../base/bytes.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import {
-  bytes,
-  count,
-  exactBytes,
-  flag,
-  list,
-  map,
-  maybe,
-  message,
-  nullable,
-  peerId,
-  type Shape,
-  word,
-} from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
 import { NetError } from '../errors.ts'
 import { encodeInvite, type Invite } from './invite.ts'
 import { type ClusterKeys, deriveKeys, hubKeys, secretBytes } from './keys.ts'
 import { rotationLimits } from './limits.ts'
+import { damaged, storedSecrets } from './secret-shapes.ts'
 
 /** The cluster secret, or on a hub or storage machine the network key derived from it. Both have 32 bytes. */
 export interface ClusterKey {
@@ -120,15 +107,15 @@ export function keyOfRotation({ secret, secretHash }: Rotation): ClusterKey {
 }
 
 /**
- * The secrets after a rotation. `signed` is its encoded form. Previous secrets then admit no members other than
- * `receivers`.
+ * The secrets after a rotation. `signed` is its encoded form. Only the `recipients` of the new key may go on
+ * connecting with a previous secret, apart from bootstrap peers.
  */
 export function rotated(
   secrets: Secrets,
   rotation: Rotation,
   signed: Uint8Array,
   nowMs: number,
-  receivers: readonly PeerId[] = [...rotation.members, ...(rotation.roles?.storage ?? [])],
+  recipients: readonly PeerId[] = [...rotation.members, ...(rotation.roles?.storage ?? [])],
 ): Secrets {
   const current = keyOfRotation(rotation)
   const excludes = rotation.excluded.length > 0
@@ -138,8 +125,8 @@ export function rotated(
   const overlapMs = excludes ? rotationLimits.exclusionOverlapMs : times.rotationOverlapMs
   const untilMs = startedMs + overlapMs
 
-  const olderSecrets = secrets.previous.map((previous) => narrowed(previous, { receivers, excludes, untilMs }))
-  const replaced = { secret: secrets.current.bytes, untilMs, members: receivers, bootstrap: !excludes }
+  const olderSecrets = secrets.previous.map((previous) => narrowed(previous, { recipients, excludes, untilMs }))
+  const replaced = { secret: secrets.current.bytes, untilMs, members: recipients, bootstrap: !excludes }
 
   const previous = [replaced, ...olderSecrets]
     .filter((secret) => secret.untilMs > nowMs)
@@ -155,23 +142,26 @@ export function rotated(
  */
 function narrowed(
   previous: PreviousSecret,
-  { receivers, excludes, untilMs }: { receivers: readonly PeerId[]; excludes: boolean; untilMs: number },
+  { recipients, excludes, untilMs }: { recipients: readonly PeerId[]; excludes: boolean; untilMs: number },
 ): PreviousSecret {
-  const receiverSet = new Set(receivers)
-  const members = previous.members.filter((peer) => receiverSet.has(peer))
+  const recipientSet = new Set(recipients)
+  const members = previous.members.filter((peer) => recipientSet.has(peer))
   if (!excludes) return { ...previous, members }
 
   return { ...previous, members, untilMs: Math.min(previous.untilMs, untilMs), bootstrap: false }
 }
 
-/** A previous secret after the kind of the current key has changed. A storage machine keeps only network keys. */
+/** Adapts a previous secret when a rotation turns a storage machine into a member, or the reverse. */
 function convertedToKind(previous: PreviousSecret, from: ClusterKey['kind'], to: ClusterKey['kind']): PreviousSecret {
   if (from === to) return previous
-  // A former storage machine has only network keys as its previous secrets, so mark them as such.
+
+  // The machine has become a member. Its previous secrets are still only network keys, so mark them as such.
   if (to === 'member') return { ...previous, kind: 'storage' }
 
-  const { kind = from, ...rest } = previous
-  return { ...rest, secret: keysOf({ kind, bytes: previous.secret }).networkKey }
+  // The machine has become a storage machine, which must not keep a cluster secret. Keep only the network key.
+  const { kind: markedKind, ...unmarked } = previous
+  const { networkKey } = keysOf({ kind: markedKind ?? from, bytes: previous.secret })
+  return { ...unmarked, secret: networkKey }
 }
 
 /** The fields by which `outranks` compares two secrets. */
@@ -197,46 +187,7 @@ export function outranks(rank: Rank, held: Rank): boolean {
   return compareBytes(rank.hash, held.hash) < 0
 }
 
-export const secretShape = exactBytes('secret', secretBytes)
-export const peers = (what: string) => list(what, peerId, limits.membersMax)
-
-/** Omits a map's undefined fields, so that it is encoded exactly as in potluck versions that lack those fields. */
-export function withoutNulls<T extends object>(shape: Shape<T>): Shape<Optional<T>> {
-  const withoutUndefinedFields = (map: unknown) =>
-    Object.fromEntries(Object.entries(map as object).filter(([, value]) => value !== null && value !== undefined))
-
-  return {
-    pack: (value) => withoutUndefinedFields(shape.pack(value as T)),
-    read: (packed, refuse) => withoutUndefinedFields(shape.read(packed, refuse)) as Optional<T>,
-  }
-}
-
-type Optional<T> = Partial<T> & { [K in keyof T as undefined extends T[K] ? never : K]: T[K] }
-
 const tag = new TextEncoder().encode('potluck cluster key 1\n')
-const storedSecrets = message(
-  map('form', {
-    kind: word('kind', ['member', 'hub', 'storage']),
-    bytes: secretShape,
-    generation: count('generation'),
-    rotation: nullable(bytes('rotation', Number.POSITIVE_INFINITY)),
-    previous: list(
-      'list of previous secrets',
-      withoutNulls(
-        map('previous secret', {
-          secret: secretShape,
-          untilMs: count('time'),
-          members: peers('list of members'),
-          bootstrap: flag,
-          kind: maybe(word('kind', ['storage'])),
-          storage: maybe(peers('list of storage machines')),
-        }),
-      ),
-      limits.secretsKeptMax,
-    ),
-  }),
-  { refuse: damaged },
-)
 
 /** The bytes of `cluster.key`. */
 export function encodeSecrets(secrets: Secrets): Uint8Array {
@@ -255,11 +206,4 @@ export function decodeSecrets(encoded: Uint8Array): Secrets {
 
   const { kind, bytes, generation, rotation, previous } = storedSecrets.decode(encoded.subarray(tag.byteLength))
   return { current: { kind, bytes }, generation, rotation: rotation ?? undefined, previous }
-}
-
-function damaged(): NetError {
-  return new NetError(
-    'SECRET_INVALID',
-    "the cluster's key is damaged: restore 'cluster.key' from a backup, or join again with an invite",
-  )
 }

@@ -30,12 +30,9 @@ export function withListed(
     return { ...result, obstacles: distinct([...result.obstacles, ...withoutSpace]) }
   })
 
-  const isCovered = (risk: RiskFinding): boolean => {
-    if (risk.unreadable) return loss.isOwnPart || fileResults.some((other) => covers(other, risk))
-    return merged.some((other) => isSameScanFinding(other, risk))
-  }
   for (const risk of risksOf(statusFindings, loss)) {
-    if (!isCovered(risk)) merged.push(risk)
+    const isCovered = risk.unreadable ? areUnreadableCovered(risk, fileResults, loss) : hasScanFinding(merged, risk)
+    if (!isCovered) merged.push(risk)
   }
 
   return merged
@@ -53,18 +50,27 @@ function survivorsWithoutSpace(statusFindings: readonly Finding[], { targets }: 
   return obstacles
 }
 
-/** Whether a per-file result already includes the unreadable files, as is usual if only an absent machine has them. */
-function covers(result: RiskFinding, unreadable: RiskFinding): boolean {
+/** Whether the report has these unreadable files already, as is usual if only an absent machine has them. */
+function areUnreadableCovered(unreadable: RiskFinding, fileResults: readonly RiskFinding[], loss: Loss): boolean {
+  return loss.isOwnPart || fileResults.some((result) => includesUnreadable(result, unreadable))
+}
+
+function includesUnreadable(result: RiskFinding, unreadable: RiskFinding): boolean {
   const isMilder = result.severity !== 'loss' && unreadable.severity === 'loss'
   if (isMilder) return false
 
-  // For the unreadable files of a pin, `folder` has the pin's name, which a result on pins has among its items.
-  if (result.kind === 'pins') return result.items.some((item) => item.startsWith(unreadable.folder!))
+  if (result.kind === 'pins') {
+    // If the unreadable files belong to a pin, the field `folder` has the name of that pin.
+    const pinName = unreadable.folder!
+    return result.items.some((item) => item.startsWith(pinName))
+  }
 
   const isSameFolder = result.kind === 'files' && result.folder === unreadable.folder
   return isSameFolder && unreadable.items.every((path) => result.items.includes(path))
 }
 
-function isSameScanFinding(a: RiskFinding, b: RiskFinding): boolean {
-  return a.kind === 'unscanned' && b.kind === 'unscanned' && a.folder === b.folder
+/** True if `risk` is about an unscanned folder, and `results` say the same of that folder. */
+function hasScanFinding(results: readonly RiskFinding[], risk: RiskFinding): boolean {
+  if (risk.kind !== 'unscanned') return false
+  return results.some(({ kind, folder }) => kind === 'unscanned' && folder === risk.folder)
 }
