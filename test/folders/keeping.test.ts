@@ -7,7 +7,8 @@ import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
 import { folderLimits } from '../../src/folders/limits.ts'
-import { type LegacyReplicationDeps, LegacyStatePinner } from '../../src/folders/replication/legacy.ts'
+import type { LegacyReplicationDeps } from '../../src/folders/replication/legacy.ts'
+import { LegacyStatePinner } from '../../src/folders/replication/legacy-pinner.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 const cidOf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid

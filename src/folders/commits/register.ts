@@ -86,7 +86,7 @@ export const settingsKey = ''
 
 /** False if a concurrent commit, which the author of `commit` had not seen, may have touched one of the same keys. */
 export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
-  const ownHashes = new Set(hashesIn(hashesOf([...commit.keys, settingsKey])))
+  const ownHashes = new Set(unpackHashes(packHashes([...commit.keys, settingsKey])))
   return era === commit.era && writers.every((position) => isCompatible(position, commit, ownHashes))
 }
 
@@ -104,7 +104,7 @@ function isCompatible({ writer, count, recent }: Position, commit: Commit, ownHa
   const areKeysKnown = firstUnseen >= 0
   if (!areKeysKnown) return false
 
-  const unseenHashes = recent.slice(firstUnseen).flatMap(({ keys }) => hashesIn(keys))
+  const unseenHashes = recent.slice(firstUnseen).flatMap(({ keys }) => unpackHashes(keys))
   return !unseenHashes.some((hash) => ownHashes.has(hash))
 }
 
@@ -112,10 +112,13 @@ export function withCommit(before: Register, commit: Commit): Register {
   const previous = before.writers.find(({ writer }) => writer === commit.writer)
   const others = before.writers.filter((position) => position !== previous)
 
-  // A writer can be dropped if the new state includes its commits.
+  // When the list is full, drop the writers that have no staged manifests and whose commits the new state includes.
   const isNeeded = (position: Position): boolean => position.staged.length > 0 || !hasSeen(commit.base, position)
-  const kept = others.length < writersMax ? others : others.filter(isNeeded)
-  const era = kept.length < others.length ? before.era + 1 : before.era
+  const isFull = others.length >= writersMax
+  const kept = isFull ? others.filter(isNeeded) : others
+
+  const hasDropped = kept.length < others.length
+  const era = hasDropped ? before.era + 1 : before.era
 
   const writers = withoutOldKeys([...kept, positionAfter(previous, commit)])
   return { ...before, era, writers }
@@ -124,7 +127,7 @@ export function withCommit(before: Register, commit: Commit): Register {
 function positionAfter(previous: Position | undefined, commit: Commit): Position {
   const { writer, count, state, base } = commit
 
-  const latest = { from: base.get(writer) ?? 0, keys: hashesOf(commit.keys) }
+  const latest = { from: base.get(writer) ?? 0, keys: packHashes(commit.keys) }
   const recent = [...(previous?.recent ?? []), latest].slice(-recentMax)
 
   const newlyStaged = commit.manifests.map((manifest) => ({ count, manifest }))
@@ -200,12 +203,13 @@ export function manifestsIn({ writers }: Register): CID[] {
   return writers.flatMap(({ staged }) => staged.map(({ manifest }) => manifest))
 }
 
-function hashesOf(keys: readonly string[]): Uint8Array {
+/** The first `keyBytes` bytes of each key's hash, joined together, as the register stores them. */
+function packHashes(keys: readonly string[]): Uint8Array {
   return Buffer.concat(keys.map((key) => sha256(Buffer.from(key)).subarray(0, keyBytes)))
 }
 
-function hashesIn(keys: Uint8Array): number[] {
-  const view = Buffer.from(keys.buffer, keys.byteOffset, keys.byteLength)
-  const length = Math.floor(keys.byteLength / keyBytes)
+function unpackHashes(packed: Uint8Array): number[] {
+  const view = Buffer.from(packed.buffer, packed.byteOffset, packed.byteLength)
+  const length = Math.floor(packed.byteLength / keyBytes)
   return Array.from({ length }, (_, at) => view.readUInt32BE(at * keyBytes))
 }

@@ -44,6 +44,14 @@ const changedMsOf = ({ state }: Seen): number => state.top?.latestMs ?? 0
 const supersedes = (later: Seen, earlier: Seen): boolean =>
   includes(later.state, earlier.state) && !includes(earlier.state, later.state)
 
+/** True only if it is certain that the state has no change after `atMs`. */
+function isUnchangedSince({ bucket, top }: State, atMs: number): boolean {
+  // A folder with S3 versions (`bucket`) can have a later deletion that `latestMs` no longer shows: a purge or an
+  // expiry removes its time from there, although the S3 versions still include the deleted file.
+  if (bucket) return false
+  return (top?.latestMs ?? 0) <= atMs
+}
+
 export const labelOfState = ({ subject }: LockedState): string => `@${subject.toString().slice(-12)}`
 
 export class LockedFolder implements BlockReader {
@@ -144,8 +152,8 @@ export class LockedFolder implements BlockReader {
   }
 
   /**
-   * A state reaches this machine some time after it was written. So this adds states that arrived (`seenMs`) shortly
-   * after `cutMs`, if they were changed (`changedMs`) before it.
+   * Adds the states that were on their way at `cutMs`. For example, a state that was written at 11:59 and arrived at
+   * 12:01 belongs to the folder as it was at 12:00. Only arrivals within `lockedStateLagMs` are considered.
    */
   async #withLateArrivals(arrived: readonly Seen[], cutMs: number): Promise<Seen[]> {
     const lagEndMs = cutMs + folderLimits.lockedStateLagMs
@@ -180,16 +188,13 @@ export class LockedFolder implements BlockReader {
     return merged
   }
 
-  /** The content at `how.atMs`. A state that arrived later is rolled back to that time using its versions. */
+  /** The folder's top directory at `how.atMs`. If the state arrived later, the path `names` is rolled back in it. */
   async contentAt(
     { state, seenMs }: Seen,
     names: readonly string[],
     how: Pick<Restoring, 'allows'> & { atMs: number },
   ): Promise<Directory | undefined> {
-    // `state.bucket` is a second tree, with S3's versions. If there is one, `latestMs` is not reliable: a purge or
-    // expiry removes the time of a deletion from `latestMs`, although that tree still has the deleted version.
-    const isUnchanged = !state.bucket && (state.top?.latestMs ?? 0) <= how.atMs
-    if (seenMs <= how.atMs || isUnchanged) return state.top
+    if (seenMs <= how.atMs || isUnchangedSince(state, how.atMs)) return state.top
 
     const restoring = { ...how, omitsUnknown: true, nowMs: seenMs, writer: 'locked' }
     const restored = await restoreState(this, state, names, restoring)
@@ -237,6 +242,7 @@ export class LockedFolder implements BlockReader {
 
     for await (const entries of pool.locks.entries(this.id)) {
       for (const { cid, label } of entries) {
+        // A sealed block's label lets a reader with the key derive the digest of the plaintext.
         const digest = label && keys.keyFor(this.id, label)?.digestIn(label)
         if (!digest) continue
 

@@ -22,6 +22,7 @@ import type { StoreRoom } from '../space/headroom.ts'
 import type { SharedState, StateDeps } from '../state/state.ts'
 import type { DiskStatus, FolderDisk, SelectionKeeper } from '../types.ts'
 import { offlineLimits } from './limits.ts'
+import { MissingOfflineFiles } from './missing-files.ts'
 import { dropOfflineRoots, OfflineRoots, offlineState } from './roots.ts'
 
 interface OfflineDeps extends Pick<StateDeps, 'fetcher' | 'sources' | 'clock'> {
@@ -47,17 +48,14 @@ export class OfflineFiles implements FolderDisk {
   readonly workers: Worker[]
   readonly #deps: OfflineDeps
   readonly #id: string
+  /** The selected paths. Undefined if the whole folder is selected. */
   #only: readonly string[] | undefined
   readonly #stops: ((() => void) | undefined)[]
   /** The state whose selected files are listed in `roots`. `key` is its CID as text, and `top` its root directory. */
   #appliedState: { key: string; top: Directory | undefined; roots: OfflineRoots } | undefined
   /** True if all files must be checked, instead of only the differences from `#appliedState`. */
   #needsCheck = true
-  /** The sizes of the selected files that are not known to be completely stored, by path. */
-  readonly #missing = new Map<string, number>()
-  #missingBytes = 0
-  /** The missing paths that are to be fetched now: those that have not failed since the last retry. */
-  readonly #due = new Set<string>()
+  readonly #missing = new MissingOfflineFiles()
   /** The number of retries since nothing was missing, and the monotonic time of the next one. */
   #retry = { attempts: 0, atMs: 0 }
   #fetchError: unknown
@@ -74,17 +72,15 @@ export class OfflineFiles implements FolderDisk {
       this.#wake = wake
     }
     const status = (): string =>
-      `${counted(this.#missing.size, 'selected file is', 'selected files are')} not stored here yet`
+      `${counted(this.#missing.count, 'selected file is', 'selected files are')} not stored here yet`
     this.workers = [{ name: `offline files of folder ${name}`, status, onWork, step: (signal) => this.#step(signal) }]
   }
 
   status(): DiskStatus {
-    const isWriting = this.#isBehind || this.#due.size > 0
-    const missing: DiskStatus['missing'] = { files: this.#missing.size, bytes: this.#missingBytes }
+    const isWriting = this.#isBehind || this.#missing.hasDue
+    const missing: DiskStatus['missing'] = { files: this.#missing.count, bytes: this.#missing.bytes }
 
-    // A file that is missing but not due has failed, and waits for the next retry.
-    const hasFailedFiles = this.#missing.size > this.#due.size
-    if (hasFailedFiles) {
+    if (this.#missing.hasFailed) {
       missing.why = this.#fetchError ? sentenceOf(this.#fetchError) : 'no reachable machine has their content'
       const code = codeOf(this.#fetchError)
       missing.cause = code === 'DISK_FULL' || code === 'STORE_FULL' ? 'full' : 'other'
@@ -96,7 +92,7 @@ export class OfflineFiles implements FolderDisk {
 
   /** Retries the files that could not be fetched. */
   async scan(): Promise<void> {
-    for (const path of this.#missing.keys()) this.#due.add(path)
+    this.#missing.makeAllDue()
     this.#wake()
   }
 
@@ -126,13 +122,13 @@ export class OfflineFiles implements FolderDisk {
       })
     }
 
-    if (this.#missing.size === 0) {
+    if (this.#missing.count === 0) {
       this.#retry.attempts = 0
       return whileActive(offlineLimits.retry.mostMs)
     }
 
     // Every missing file has failed. Wait for the time of the retry, and then make them all due again.
-    if (this.#due.size === 0) {
+    if (!this.#missing.hasDue) {
       if (clock.monotonicMs() < this.#retry.atMs) return whileActive(this.#retry.atMs - clock.monotonicMs())
       this.#retry.attempts++
       await this.scan()
@@ -154,9 +150,7 @@ export class OfflineFiles implements FolderDisk {
     // Unset until the end, so that everything is checked again after a failure.
     this.#appliedState = undefined
     this.#needsCheck = false
-    if (!previous) {
-      for (const path of this.#missing.keys()) this.#clearMissing(path)
-    }
+    if (!previous) this.#missing.clear()
 
     const roots = previous?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
     const shouldVisit = (path: string): boolean => selection.has(path)
@@ -165,11 +159,11 @@ export class OfflineFiles implements FolderDisk {
       const isSelected = selection.relation(path) === 'selected'
       if (isSelected && item && item.type !== 'folder') {
         roots.set(path, item.cid)
-        this.#markMissing(path, item.sizeBytes)
+        this.#missing.add(path, item.sizeBytes)
       } else {
         // The path was deleted, is a directory, or is not selected.
         roots.set(path, undefined)
-        this.#clearMissing(path)
+        this.#missing.remove(path)
       }
     }
 
@@ -193,27 +187,13 @@ export class OfflineFiles implements FolderDisk {
     this.#needsCheck = true
   }
 
-  /** Marks a file as missing, and as due to be fetched. */
-  #markMissing(path: string, sizeBytes: number): void {
-    this.#missingBytes += sizeBytes - (this.#missing.get(path) ?? 0)
-    this.#missing.set(path, sizeBytes)
-    this.#due.add(path)
-  }
-
-  /** Call when a file is completely stored, or no longer wanted. */
-  #clearMissing(path: string): void {
-    this.#missingBytes -= this.#missing.get(path) ?? 0
-    this.#missing.delete(path)
-    this.#due.delete(path)
-  }
-
   async #fetchSome(signal: AbortSignal): Promise<void> {
     const { store } = this.#deps
     const files = this.#nextBatch()
     using lease = store.lease('files for offline use')
     await using writer = store.writer(lease)
 
-    const lacking = await this.#siftIncomplete(files, writer, signal)
+    const lacking = await this.#checkOffComplete(files, writer, signal)
     if (lacking.length > 0) {
       await this.#fetch(lacking, lease, signal).catch((error: unknown) => {
         this.#fetchError = error
@@ -221,8 +201,8 @@ export class OfflineFiles implements FolderDisk {
     }
 
     // Files that are still incomplete wait for the next retry.
-    const stillLacking = await this.#siftIncomplete(lacking, writer, signal)
-    for (const { path } of stillLacking) this.#due.delete(path)
+    const stillLacking = await this.#checkOffComplete(lacking, writer, signal)
+    for (const { path } of stillLacking) this.#missing.noteFailure(path)
     await writer.flush({ signal })
   }
 
@@ -238,14 +218,14 @@ export class OfflineFiles implements FolderDisk {
   }
 
   /** Marks the complete files as stored, and returns the others with the sizes that they lack. */
-  async #siftIncomplete(files: readonly Missing[], writer: BlockWriter, signal: AbortSignal): Promise<Missing[]> {
+  async #checkOffComplete(files: readonly Missing[], writer: BlockWriter, signal: AbortSignal): Promise<Missing[]> {
     const incomplete: Missing[] = []
     for (const file of files) {
       // A file that cannot be checked counts as entirely missing. An empty one lacks 1 byte, since 0 means complete.
       const wholeFileBytes = Math.max(1, file.sizeBytes)
       const sizeBytes = await this.#lackingBytes(file, writer, signal).catch(() => wholeFileBytes)
       if (sizeBytes > 0) incomplete.push({ ...file, sizeBytes })
-      else this.#clearMissing(file.path)
+      else this.#missing.remove(file.path)
     }
     return incomplete
   }
@@ -259,6 +239,7 @@ export class OfflineFiles implements FolderDisk {
     const { store } = this.#deps
     signal.throwIfAborted()
 
+    // A reference does not count as stored: its bytes are only in a user's file, which may change.
     // `touch` tells whether a block is stored, and protects it from a garbage collection that began before the block's
     // root was saved.
     const isStored = !store.isReference?.(cid) && writer.touch(cid)
@@ -275,14 +256,6 @@ export class OfflineFiles implements FolderDisk {
   }
 
   #nextBatch(): Missing[] {
-    const files: Missing[] = []
-    let bytes = 0
-    for (const path of this.#due.values().take(offlineLimits.batchFiles)) {
-      const sizeBytes = this.#missing.get(path)!
-      bytes += sizeBytes
-      if (files.length > 0 && bytes > offlineLimits.batchBytes) break
-      files.push({ path, sizeBytes, cid: this.#appliedState!.roots.get(path) })
-    }
-    return files
+    return this.#missing.nextBatch().map((file) => ({ ...file, cid: this.#appliedState!.roots.get(file.path) }))
   }
 }

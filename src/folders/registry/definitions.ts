@@ -8,22 +8,22 @@ import { invalid } from '../errors.ts'
 
 export const folderPrefix = 'folder/'
 
-const origin = map('origin', {
+const originShape = map('origin', {
   atMs: count('time'),
   machine: text('name of a machine', limits.folderWriterCharactersMax),
   /** The directory was not empty, so a file list will follow. */
   hasEntries: flag,
 })
-export type Origin = TypeOf<typeof origin>
+export type Origin = TypeOf<typeof originShape>
 
-const converted = map('conversion', {
+const conversionShape = map('conversion', {
   ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
   /** The ID of the private folder that has replaced the plain folder with these `ids`. */
   to: text('id', limits.folderWriterCharactersMax),
 })
-type Converted = TypeOf<typeof converted>
+type Converted = TypeOf<typeof conversionShape>
 
-const definition = map('folder', {
+const valueShape = map('folder', {
   /** Random, so a folder that is removed and shared again under its name gets a new ID. */
   id: text('id', limits.folderWriterCharactersMax),
   keepMs: count('time'),
@@ -31,13 +31,14 @@ const definition = map('folder', {
    * When and by which machine the directory was shared. If present, the folder is not merged automatically with another
    * of the same name.
    */
-  origin: maybe(origin),
+  origin: maybe(originShape),
   /** Set if the folder was made private. A machine thus learns of its removal and of its successor together. */
-  converted: maybe(converted),
+  converted: maybe(conversionShape),
   /** When the folder was created. Absent before potluck 0.6.0. */
   createdMs: maybe(count('time')),
 })
-export const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+export const definitions = message(valueShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+/** One value of the record, as a single machine wrote it. `Definition` combines all of them. */
 export type Defined = {
   id: string
   keepMs: number
@@ -50,6 +51,8 @@ const renamed = map('new name', { name: text('name', limits.recordKeyBytesMax), 
 export type Renamed = TypeOf<typeof renamed>
 export const renames = message(renamed, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
+type AuthoredValue = Defined & { author: PeerId }
+
 /** A folder that the members know. */
 export interface Definition {
   name: string
@@ -60,7 +63,7 @@ export interface Definition {
   /** When the folder was created, if that is known. */
   createdMs: number | undefined
   /** Unrelated folders that were shared under this name later, and are about to be renamed. */
-  rivals: (Defined & { author: PeerId })[]
+  rivals: AuthoredValue[]
   /** The folder has been removed, or made private. */
   isEnded: boolean
   /** Folders of this name that were made private. Every machine has them in the same order. */
@@ -81,10 +84,12 @@ interface Sibling {
 export type MayConvert = (author: PeerId, atMs: number, to: string) => boolean
 
 /** Decodes the values of a definition's record. A conversion by a machine without that right is ignored. */
-function valuesIn(siblings: readonly Sibling[], mayConvert: MayConvert): (Defined & { author: PeerId })[] {
-  const values: (Defined & { author: PeerId })[] = []
+function valuesIn(siblings: readonly Sibling[], mayConvert: MayConvert): AuthoredValue[] {
+  const values: AuthoredValue[] = []
   for (const { value, author, atMs = 0 } of siblings) {
-    const [defined] = value ? decoded(definitions, value) : []
+    if (!value) continue
+
+    const [defined] = decoded(definitions, value)
     if (!defined) continue
 
     const isConverted = defined.converted && mayConvert(author, atMs, defined.converted.to)
@@ -111,7 +116,10 @@ export function definitionOf(
   const wasConverted = ({ id }: Defined): boolean => converted.some(({ ids }) => ids.includes(id))
   const values = all.filter((defined) => !defined.converted && !wasConverted(defined))
 
-  const isEnded = converted.length > 0 ? values.length === 0 : siblings.every(({ value }) => value === undefined)
+  // After a conversion, the folder has ended unless another value remains. Otherwise every sibling must be a removal.
+  const isRemoved = siblings.every(({ value }) => value === undefined)
+  const isEnded = converted.length > 0 ? values.length === 0 : isRemoved
+
   // The values cannot be decoded, so a newer potluck wrote them. Treat the folder as unknown.
   if (values.length === 0 && !isEnded) return undefined
 
@@ -158,8 +166,9 @@ function creationOf(values: readonly Defined[]): number | undefined {
 }
 
 /**
- * The IDs that a link or access key from before potluck 0.6.0 gives access to. It stores only the folder's name, which
- * cannot mean a folder that was created later.
+ * The IDs that a link or access key from before potluck 0.6.0 gives access to. Such a link stores only the folder's
+ * name. If the folder that has this name now was created after the link (`madeMs`), it is another folder, and the link
+ * gets none.
  */
 export function idsMeantAt(madeMs: number, folder: Definition | undefined): string[] {
   if (!folder) return []
@@ -168,8 +177,8 @@ export function idsMeantAt(madeMs: number, folder: Definition | undefined): stri
 }
 
 /**
- * The version of the record that sharing a new folder of this name overwrites. Undefined, so that nothing is
- * overwritten, if the record says that a folder was made private: offline machines have yet to learn that.
+ * The version of the record to overwrite when a new folder is shared under this name. If the record says that a folder
+ * was made private, this returns undefined, so that the record is kept for the machines that have yet to learn that.
  */
 export function replacedBySharing(existing: Definition | undefined): string | undefined {
   return existing?.converted.length ? undefined : existing?.version

@@ -9,7 +9,8 @@ import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { folderLimits } from '../limits.ts'
-import { completeState, LegacyStatePinner } from './legacy.ts'
+import { completeState } from './legacy.ts'
+import { LegacyStatePinner } from './legacy-pinner.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'
 
 interface LegacyCopiesParts {

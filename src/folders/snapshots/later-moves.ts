@@ -32,32 +32,41 @@ export async function laterMoves(
   ended: readonly EndedFile[],
 ): Promise<Map<string, string>> {
   const destinations = await destinationsOf(nodes, top, departuresOf(ended))
-  const lastDamageMs = lastDamageMsOf(snapshot, extent, ended, onlyMoved(destinations))
-
-  // A move counts as later work only if it came after the last damage. If it also changed the file's name, it must have
-  // come more than `pauseMs` later: ransomware may give the files their new extension only after it has encrypted them
-  // all.
-  const moves = new Map<string, string>()
-  for (const [{ path, atMs }, to] of destinations) {
-    const pauseMs = keepsName(path, to.path) ? 0 : extent.pauseMs
-    if (atMs > lastDamageMs + pauseMs) moves.set(path, to.path)
-  }
+  const undamaged = onlyMoved(destinations)
+  const lastDamageMs = lastDamageMsOf(snapshot, extent, ended, undamaged)
+  const moves = fileMovesAfter(lastDamageMs, destinations, extent)
 
   // Then add everything below the moved directories, starting from the outermost ones.
   const directories = await directoryMoves({ nodes, top }, ended, lastDamageMs)
   const presentPathOf = (path: string): string | undefined => movedPath(path, (above) => directories.get(above))
-  for (const directory of directories.keys()) {
-    const isInMovedDirectory = presentPathOf(posix.dirname(directory)) !== undefined
-    if (isInMovedDirectory) continue
-
-    for (const [suffix, { past }] of await rowsWithin(nodes, top, directory)) {
-      const path = directory + suffix
+  const isOutermost = (directory: string): boolean => presentPathOf(posix.dirname(directory)) === undefined
+  for (const directory of directories.keys().filter(isOutermost)) {
+    for (const [subpath, { past }] of await rowsWithin(nodes, top, directory)) {
+      const path = directory + subpath
       const hasChangedSinceSnapshot = past.some(({ untilMs }) => untilMs >= snapshot.atMs)
       if (hasChangedSinceSnapshot && !moves.has(path)) moves.set(path, presentPathOf(path)!)
     }
   }
 
   return new Map(moves.entries().filter(([from, to]) => from !== to))
+}
+
+/**
+ * The moves of files that count as later work, by old path. A move must have come after the last damage. If it also
+ * changed the file's name, it must have come more than `pauseMs` later: ransomware may give the files their new
+ * extension only after it has encrypted them all.
+ */
+function fileMovesAfter(
+  lastDamageMs: number,
+  destinations: ReadonlyMap<DepartedFile, Located<Entry>>,
+  extent: Extent,
+): Map<string, string> {
+  const moves = new Map<string, string>()
+  for (const [{ path, atMs }, to] of destinations) {
+    const pauseMs = keepsName(path, to.path) ? 0 : extent.pauseMs
+    if (atMs > lastDamageMs + pauseMs) moves.set(path, to.path)
+  }
+  return moves
 }
 
 /** Follows a version through its later edits to the deletion or rename that took it from its path, if there was one. */

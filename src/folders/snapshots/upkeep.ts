@@ -1,5 +1,6 @@
 // The background work on a folder's snapshots: applying removals, taking scheduled snapshots, and removing automatic
-// ones that have expired. Only an admin removes shared ones, by the ages that it has measured itself.
+// ones that have expired. Any machine may remove a snapshot that only it keeps. Only an admin removes those that are
+// shared with other machines, by the ages that it has measured itself.
 import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
@@ -85,13 +86,13 @@ export class SnapshotUpkeep extends WakeableWorker {
 
     // The machines take turns in the order of their IDs.
     const rank = others.filter(({ peer }) => peer < membership.self).length
-    const waitMs = this.#dueSinceMs + (rank + 1) * snapshotLimits.turnMs - clock.monotonicMs()
-    if (waitMs > 0) return waitMs
+    const ownTurnAtMs = this.#dueSinceMs + (rank + 1) * snapshotLimits.turnMs
+    const overdueMs = clock.monotonicMs() - ownTurnAtMs
+    if (overdueMs < 0) return -overdueMs
 
     const { scanning } = await this.#folder.mergeHeads(signal)
     // Wait for running scans, so that the snapshot is not partial, but not indefinitely.
     const isScanning = scanning.length > 0 || disk.status().state === 'scanning'
-    const overdueMs = -waitMs
     if (isScanning && overdueMs < scanWaitMaxMs) return folderLimits.headsEveryMs
 
     await this.#scanBeforeSnapshot(signal)
@@ -107,6 +108,7 @@ export class SnapshotUpkeep extends WakeableWorker {
       .catch((error: unknown) => [{ message: sentenceOf(error) }])
     signal.throwIfAborted()
 
+    // If the snapshot is no longer due, none will be taken, so there is nothing to warn about.
     if (!this.#snapshots.isDue) return
     for (const { message } of unshared) this.#deps.log.warn(`a scheduled snapshot lacks some changes: ${message}`)
   }
@@ -116,8 +118,9 @@ export class SnapshotUpkeep extends WakeableWorker {
     const { removals, schedule } = this.#snapshots
     const all = await this.#snapshots.list()
 
-    // `elapsedMs` is the time that has certainly passed. `elapsedAtMostMs` adds unconfirmed gaps, such as a sleep. Ages
-    // start at the later and end at the earlier of the two, so a wrong clock cannot make a snapshot expire early.
+    // `elapsedMs` is the time that has certainly passed. `elapsedAtMostMs` adds unconfirmed gaps, such as a sleep. A
+    // snapshot is stamped with the larger value, and its age is measured against the smaller one. A wrong clock can
+    // therefore only make it seem younger.
     const { elapsedMs, elapsedAtMostMs } = this.#deps.pins.passed
     const ids = all.flatMap(({ ids }) => ids)
     await removals.observe((observed) => withObservationsOf(ids, observed, Math.ceil(elapsedAtMostMs)))

@@ -11,6 +11,7 @@ import type { FileId } from '../../../content/files/system/file-id.ts'
 import type { Deferrable, Table, TableOperation } from '../../../core/ports.ts'
 import type { Wanted } from '../../types.ts'
 import { endOf, hashOf } from './keys.ts'
+import { pathKey, RowKeys, unstoredKey } from './row-keys.ts'
 import {
   type Aside,
   asideRows,
@@ -97,12 +98,14 @@ export class FileIndex {
   readonly #listeners: ((change: IndexChange) => void)[] = []
   readonly #table: Table
   readonly #prefix: string
+  readonly #keys: RowKeys
   #missing = { files: 0, bytes: 0, others: 0 }
   #leanBytes: number | undefined
 
   constructor(table: Table, id: string) {
     this.#table = table
     this.#prefix = `disk/${id}/`
+    this.#keys = new RowKeys(this.#prefix)
     const lean = table.get(`${this.#prefix}lean`)
     this.#leanBytes = lean && leanRows.decode(lean).bytes
     for (const wanted of this.allWanted()) this.#missing = countedWith(this.#missing, wanted, 1)
@@ -113,7 +116,7 @@ export class FileIndex {
     for (const page of this.#pagesUnder('wanted/')) {
       const moves: TableOperation[] = []
       for (const [key, value] of page) {
-        const currentKey = this.#wantedKey(wantedRows.decode(value))
+        const currentKey = this.#keys.wanted(wantedRows.decode(value))
         if (currentKey !== key) moves.push({ delete: key }, { put: currentKey, value })
       }
       if (moves.length > 0) await this.#table.write(moves)
@@ -126,7 +129,7 @@ export class FileIndex {
   }
 
   get(path: string): IndexEntry | undefined {
-    const value = this.#table.get(this.#entryKey(path))
+    const value = this.#table.get(this.#keys.entry(path))
     return value && entryRows.decode(value)
   }
 
@@ -137,7 +140,7 @@ export class FileIndex {
 
   /** All entries in a fixed order, optionally starting after a path. The index may change during iteration. */
   *all(after?: string): Generator<IndexEntry> {
-    const firstKey = after && keyAfter(this.#entryKey(after))
+    const firstKey = after && keyAfter(this.#keys.entry(after))
     for (const page of this.#pagesUnder('known/', firstKey)) {
       for (const [, value] of page) yield entryRows.decode(value)
     }
@@ -156,7 +159,8 @@ export class FileIndex {
 
   wanted(path: string): Wanted | undefined {
     // Look up the key of a write first, since writes are far more common than removals.
-    const value = this.#table.get(this.#queueKey(path, 'write')) ?? this.#table.get(this.#queueKey(path, 'removal'))
+    const value =
+      this.#table.get(this.#keys.queued(path, 'write')) ?? this.#table.get(this.#keys.queued(path, 'removal'))
     return value && wantedRows.decode(value)
   }
 
@@ -193,7 +197,10 @@ export class FileIndex {
     for (const value of this.#valuesUnder('aside/')) yield asideRows.decode(value)
   }
 
-  /** Present or recently removed files with this content whose unusual mode or date the disk cannot store. */
+  /**
+   * The entries of files with this content whose mode or date the disk could not store, such as an executable file on
+   * FAT. The files may have been removed recently.
+   */
   *unstored(content: CID): Generator<IndexEntry> {
     for (const value of this.#valuesUnder(`unstored/${hashOf(`${content}`)}/`).take(rowsAtOnce))
       yield entryRows.decode(value)
@@ -214,7 +221,7 @@ export class FileIndex {
   }
 
   aside(file: string): Aside | undefined {
-    const value = this.#table.get(this.#asideKey(file))
+    const value = this.#table.get(this.#keys.aside(file))
     return value && asideRows.decode(value)
   }
 
@@ -309,8 +316,8 @@ export class FileIndex {
   }
 
   #leanRow(): TableOperation[] {
-    if (this.#leanBytes === undefined) return this.#putOrDelete('lean', undefined)
-    return this.#putOrDelete('lean', leanRows.encode({ bytes: Math.max(0, this.#leanBytes) }))
+    if (this.#leanBytes === undefined) return putOrDelete(this.#keys, 'lean', undefined)
+    return putOrDelete(this.#keys, 'lean', leanRows.encode({ bytes: Math.max(0, this.#leanBytes) }))
   }
 
   /** By how much the changes raise the total size of the files. */
@@ -350,7 +357,7 @@ export class FileIndex {
   /** Applies changes atomically, and durably unless deferred. Calls that change the queue must not overlap. */
   async write(changes: readonly IndexChange[], options?: Deferrable): Promise<void> {
     const queueGrowth = this.#queueGrowthOf(changes)
-    const operations = changes.flatMap((change) => this.#operations(change))
+    const operations = changes.flatMap((change) => operationsOf(this.#keys, change))
 
     // The total size of a lean folder is stored in the same write. So it is raised now, and lowered again on failure.
     const leanGrowth = this.#leanBytes === undefined ? 0 : this.#sizeGrowthOf(changes)
@@ -392,73 +399,6 @@ export class FileIndex {
     this.#leanBytes = undefined
   }
 
-  /** Translates a change into writes to the table. */
-  #operations(change: IndexChange): TableOperation[] {
-    // The entries and the queue.
-    if ('entry' in change) return this.#putEntry(change.entry)
-    if ('forget' in change) return [{ delete: this.#entryKey(change.forget) }]
-    if ('wanted' in change) return this.#enqueue(change.wanted)
-    if ('done' in change) return this.#dequeue(change.done, change.was)
-
-    // Other rows that exist once for each path or file.
-    if ('hold' in change) return this.#putOrDelete(`held/${pathKey(change.hold.path)}`, holdRows.encode(change.hold))
-    if ('released' in change) return this.#putOrDelete(`held/${pathKey(change.released)}`, undefined)
-    if ('follower' in change)
-      return this.#putOrDelete(`marks/follower/${hashOf(change.follower.path)}`, followerRows.encode(change.follower))
-    if ('followed' in change) return this.#putOrDelete(`marks/follower/${hashOf(change.followed)}`, undefined)
-    if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
-    if ('dropped' in change) return [{ delete: this.#asideKey(change.dropped) }]
-    if ('unlocked' in change) {
-      const { unlocked: path, mode } = change
-      const value = mode === undefined ? undefined : unlockedRows.encode({ path, mode })
-      return this.#putOrDelete(`unlocked/${hashOf(path)}`, value)
-    }
-    if ('evicted' in change) {
-      const { evicted: path, inode } = change
-      const value = inode === undefined ? undefined : stubRows.encode({ path, inode })
-      return this.#putOrDelete(`stub/${hashOf(path)}`, value)
-    }
-
-    // Rows that exist once for the whole folder.
-    if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
-    if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
-    if ('hasIgnoreRecords' in change) return this.#putOrDelete('marks/ignore-records', Uint8Array.of(1))
-    if ('selection' in change) return this.#putOrDelete('selection', selectionRows.encode(change.selection))
-    if ('ruleFiles' in change) return this.#putOrDelete('rule-files', ruleFilesRows.encode(change.ruleFiles))
-    if ('rehash' in change) return this.#putOrDelete('rehash', rehashRows.encode(change.rehash))
-    if ('directoryTimes' in change) return this.#putOrDelete('times', directoryTimesRows.encode(change.directoryTimes))
-    if ('moving' in change) return this.#putOrDelete('moving', change.moving && movingRows.encode(change.moving))
-    if ('lastWrite' in change)
-      return this.#putOrDelete('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
-    return this.#putOrDelete('latest-stub', latestStubRows.encode(change))
-  }
-
-  #putEntry(entry: IndexEntry): TableOperation[] {
-    const value = entryRows.encode(entry)
-    const operations: TableOperation[] = [{ put: this.#entryKey(entry.path), value }]
-
-    const key = unstoredKey(entry)
-    if (key) operations.push(...this.#putOrDelete(key, value))
-    return operations
-  }
-
-  /** A path has either a write or a removal queued, so this also deletes the row of the other kind. */
-  #enqueue({ path, item, tag }: Wanted): TableOperation[] {
-    const oppositeKey = this.#queueKey(path, item ? 'removal' : 'write')
-    const value = wantedRows.encode({ path, item, tag })
-    return [{ delete: oppositeKey }, { put: this.#wantedKey({ path, item }), value }]
-  }
-
-  #dequeue(path: string, queued: Wanted | undefined): TableOperation[] {
-    if (queued) return [{ delete: this.#wantedKey({ path, item: queued.item }) }]
-    return [{ delete: this.#queueKey(path, 'removal') }, { delete: this.#queueKey(path, 'write') }]
-  }
-
-  /** Deletes the row if `value` is undefined. `key` is given without the folder's prefix. */
-  #putOrDelete(key: string, value: Uint8Array | undefined): TableOperation[] {
-    return [value ? { put: this.#prefix + key, value } : { delete: this.#prefix + key }]
-  }
-
   *#valuesUnder(start: string): Generator<Uint8Array> {
     for (const page of this.#pagesUnder(start)) {
       for (const [, value] of page) yield value
@@ -478,46 +418,80 @@ export class FileIndex {
       from = keyAfter(lastKey)
     }
   }
+}
 
-  // Build keys with `join`, because V8 keeps every part of a concatenated string in memory, and a move makes four keys
-  // per file.
-  #entryKey(path: string): string {
-    return [this.#prefix, 'known/', pathKey(path)].join('')
+/** Translates a change into writes to the table. */
+function operationsOf(keys: RowKeys, change: IndexChange): TableOperation[] {
+  // The entries and the queue.
+  if ('entry' in change) return putEntry(keys, change.entry)
+  if ('forget' in change) return [{ delete: keys.entry(change.forget) }]
+  if ('wanted' in change) return enqueue(keys, change.wanted)
+  if ('done' in change) return dequeue(keys, change.done, change.was)
+
+  // Other rows that exist once for each path or file.
+  if ('hold' in change) return putOrDelete(keys, `held/${pathKey(change.hold.path)}`, holdRows.encode(change.hold))
+  if ('released' in change) return putOrDelete(keys, `held/${pathKey(change.released)}`, undefined)
+  if ('follower' in change)
+    return putOrDelete(keys, `marks/follower/${hashOf(change.follower.path)}`, followerRows.encode(change.follower))
+  if ('followed' in change) return putOrDelete(keys, `marks/follower/${hashOf(change.followed)}`, undefined)
+  if ('aside' in change) return [{ put: keys.aside(change.aside.file), value: asideRows.encode(change.aside) }]
+  if ('dropped' in change) return [{ delete: keys.aside(change.dropped) }]
+  if ('unlocked' in change) {
+    const { unlocked: path, mode } = change
+    const value = mode === undefined ? undefined : unlockedRows.encode({ path, mode })
+    return putOrDelete(keys, `unlocked/${hashOf(path)}`, value)
+  }
+  if ('evicted' in change) {
+    const { evicted: path, inode } = change
+    const value = inode === undefined ? undefined : stubRows.encode({ path, inode })
+    return putOrDelete(keys, `stub/${hashOf(path)}`, value)
   }
 
-  #wantedKey({ path, item }: Pick<Wanted, 'path' | 'item'>): string {
-    return this.#queueKey(path, item ? 'write' : 'removal')
-  }
+  // Rows that exist once for the whole folder.
+  if ('opening' in change) return [{ put: keys.at('opening'), value: openingRows.encode(change.opening) }]
+  if ('rules' in change) return [{ put: keys.at('rules'), value: rulesRows.encode(change) }]
+  if ('hasIgnoreRecords' in change) return putOrDelete(keys, 'marks/ignore-records', Uint8Array.of(1))
+  if ('selection' in change) return putOrDelete(keys, 'selection', selectionRows.encode(change.selection))
+  if ('ruleFiles' in change) return putOrDelete(keys, 'rule-files', ruleFilesRows.encode(change.ruleFiles))
+  if ('rehash' in change) return putOrDelete(keys, 'rehash', rehashRows.encode(change.rehash))
+  if ('directoryTimes' in change) return putOrDelete(keys, 'times', directoryTimesRows.encode(change.directoryTimes))
+  if ('moving' in change) return putOrDelete(keys, 'moving', change.moving && movingRows.encode(change.moving))
+  if ('lastWrite' in change)
+    return putOrDelete(keys, 'last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
 
-  /**
-   * The key of a queued change. Keys of one directory are adjacent, so that the directory is inspected and synced only
-   * once, and a batch changes few pages of the table.
-   */
-  #queueKey(path: string, kind: 'write' | 'removal'): string {
-    let depth = 1
-    for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) depth++
+  // The only kind that is left is `latestStubMs`.
+  return putOrDelete(keys, 'latest-stub', latestStubRows.encode(change))
+}
 
-    // Removals sort first, deepest first. Writes follow, parents first. The offsets give all depths four digits.
-    const order = kind === 'write' ? `1/${1_000 + depth}` : `0/${9_999 - depth}`
-    return [this.#prefix, 'wanted/', order, '/', pathKey(path)].join('')
-  }
+function putEntry(keys: RowKeys, entry: IndexEntry): TableOperation[] {
+  const value = entryRows.encode(entry)
+  const operations: TableOperation[] = [{ put: keys.entry(entry.path), value }]
 
-  #asideKey(file: string): string {
-    return `${this.#prefix}aside/${file}`
-  }
+  const key = unstoredKey(entry)
+  if (key) operations.push(...putOrDelete(keys, key, value))
+  return operations
+}
+
+/** A path has either a write or a removal queued, so this also deletes the row of the other kind. */
+function enqueue(keys: RowKeys, { path, item, tag }: Wanted): TableOperation[] {
+  const oppositeKey = keys.queued(path, item ? 'removal' : 'write')
+  const value = wantedRows.encode({ path, item, tag })
+  return [{ delete: oppositeKey }, { put: keys.wanted({ path, item }), value }]
+}
+
+function dequeue(keys: RowKeys, path: string, queued: Wanted | undefined): TableOperation[] {
+  if (queued) return [{ delete: keys.wanted({ path, item: queued.item }) }]
+  return [{ delete: keys.queued(path, 'removal') }, { delete: keys.queued(path, 'write') }]
+}
+
+/** Deletes the row if `value` is undefined. `key` is given without the folder's prefix. */
+function putOrDelete(keys: RowKeys, key: string, value: Uint8Array | undefined): TableOperation[] {
+  return [value ? { put: keys.at(key), value } : { delete: keys.at(key) }]
 }
 
 /** A key that sorts directly after `key`, since `!` sorts before the characters of the index's hashes and names. */
 function keyAfter(key: string): string {
   return `${key}!`
-}
-
-/** The key of a file whose unusual mode or date the disk cannot store; undefined for any other entry. */
-function unstoredKey(entry: IndexEntry | undefined): string | undefined {
-  if (entry?.item.type !== 'file') return undefined
-  const { path, item, stat, losses } = entry
-  const isUnstored = (item.mode !== stat.mode && item.mode !== 0o644) || losses?.includes('date')
-  return isUnstored ? `unstored/${hashOf(`${item.cid}`)}/${hashOf(path)}` : undefined
 }
 
 function sizeOf(entry: IndexEntry | undefined): number {
@@ -533,7 +507,7 @@ function countedWith(sum: FileIndex['missing'], wanted: Wanted | undefined, by: 
   return { ...sum, files: sum.files + by, bytes: sum.bytes + by * item.sizeBytes }
 }
 
-/** The version tag plus the mode. The tag alone is not enough: a file with equal content gets it whatever its mode. */
+/** Identifies a version by its tag and its mode. The mode is added because equal content has one tag in any mode. */
 export function versionOf({ tag, item }: Pick<Wanted, 'tag' | 'item'>): string | undefined {
   return tag && item && item.type !== 'link' ? `${tag} ${item.mode}` : tag
 }
@@ -544,10 +518,6 @@ export function parentOf(path: string): string {
 
 export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
-}
-
-function pathKey(path: string): string {
-  return `${hashOf(parentOf(path))}/${hashOf(nameOf(path))}`
 }
 
 /** The index that a folder had on this machine when it was closed. */

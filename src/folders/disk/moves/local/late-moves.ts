@@ -4,15 +4,14 @@
 //
 // An index entry is the last known state of a path, and its tag identifies the shared version.
 import type { Clock } from '../../../../base/clock.ts'
-import { Lru } from '../../../../base/lru.ts'
-import { keyOfBlock } from '../../../../core/block.ts'
-import type { Edit, Item } from '../../../types.ts'
+import type { Edit } from '../../../types.ts'
 import { isSameContent } from '../../decide.ts'
 import type { Inspected } from '../../fs/inspector.ts'
-import type { FileStat } from '../../fs/user-files.ts'
-import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../../index/file-index.ts'
+import { type FileIndex, type IndexEntry, parentOf } from '../../index/file-index.ts'
 import { diskLimits } from '../../limits.ts'
 import type { Read } from '../../scan/read-items.ts'
+import { DirectoryVotes } from './directory-votes.ts'
+import { type Addition, RecentAdditions, type Search } from './recent-additions.ts'
 
 export interface LateMove {
   /** The entry at the new path. */
@@ -20,46 +19,32 @@ export interface LateMove {
   edit: Edit
 }
 
-interface Addition {
-  path: string
-  /** The monotonic time of the addition. */
-  atMs: number
-  mtimeMs: number
-  /** It has been matched with a deletion, and cannot be the new path of another. */
-  isClaimed: boolean
-}
-
 interface Batch {
-  edits: readonly Edit[]
+  /** The paths that have an edit. A late move adds its new path. */
+  editedPaths: Set<string>
   /** The new paths of the renames that are known already, by their old ones. */
   knownRenames: ReadonlyMap<string, string>
   /** The edits that add a path, by that path. */
   newAdditions: ReadonlyMap<string, Edit>
 }
 
-interface Search {
-  /** Accept a copy whose modification time is later than the original's. */
-  mayBeNewer: boolean
-}
-
 export class LateMoves {
   readonly #deps: { index: FileIndex; clock: Clock }
-  /** Recently added paths that are not known to be renames, by the keys of `keysOf`, oldest first. */
-  #recentAdditions = new Lru<string, Addition[]>(diskLimits.originsKept)
-  /** For each directory, a majority vote on where its entries were moved: the leading target, and its lead. */
-  #votes = new Lru<string, { to: string | undefined; lead: number }>(diskLimits.originsKept)
+  #additions: RecentAdditions
+  #votes = new DirectoryVotes()
   #lastChangeMs = 0
 
   constructor(deps: { index: FileIndex; clock: Clock }) {
     this.#deps = deps
+    this.#additions = new RecentAdditions(deps)
   }
 
-  /** Forgets all additions and votes after `originsMs` without a change. Call it between passes. */
+  /** Forgets all additions and votes if nothing has changed for a while. Call it between passes. */
   expire(): void {
     if (this.#deps.clock.monotonicMs() - this.#lastChangeMs <= diskLimits.originsMs) return
 
-    this.#recentAdditions = new Lru(diskLimits.originsKept)
-    this.#votes = new Lru(diskLimits.originsKept)
+    this.#additions = new RecentAdditions(this.#deps)
+    this.#votes = new DirectoryVotes()
   }
 
   /**
@@ -74,9 +59,10 @@ export class LateMoves {
     const newAdditions = this.#rememberAdditions(reads, edits, atMs)
     const gone = reads.filter(isDeletionOfShared).map(({ inspected }) => inspected)
     if (newAdditions.size + gone.length > 0) this.#lastChangeMs = atMs
-    if (this.#recentAdditions.size === 0 || gone.length === 0) return []
+    if (this.#additions.isEmpty || gone.length === 0) return []
 
-    return this.#matchDeletions(gone, { edits, knownRenames, newAdditions })
+    const editedPaths = new Set(edits.map(({ path }) => path))
+    return this.#matchDeletions(gone, { editedPaths, knownRenames, newAdditions })
   }
 
   /** Remembers the added paths that are not known to be renames, and returns their edits by path. */
@@ -88,58 +74,48 @@ export class LateMoves {
       if (!isNewPath || edits[at]!.from) continue
 
       newAdditions.set(path, edits[at]!)
-      this.#remember({ path, atMs, mtimeMs: diskStat!.mtimeMs, isClaimed: false }, keysOf(path, item, diskStat!))
+      this.#additions.add(path, item, diskStat!, atMs)
     }
     return newAdditions
   }
 
   /** Looks for the new path of each deleted one. */
-  #matchDeletions(gone: Inspected[], { edits, knownRenames, newAdditions }: Batch): LateMove[] {
+  #matchDeletions(gone: Inspected[], batch: Batch): LateMove[] {
     const moves: LateMove[] = []
-    const editedPaths = new Set(edits.map(({ path }) => path))
-    const inCopiedDirectory = this.#inCopiedDirectories(gone, knownRenames)
+    const inCopiedDirectory = this.#inCopiedDirectories(gone, batch.knownRenames)
 
     // Contents come first, since they vote on where their directory has gone.
-    for (const inspected of gone.sort((a, b) => b.path.length - a.path.length)) {
+    const longestFirst = gone.sort((a, b) => b.path.length - a.path.length)
+    for (const inspected of longestFirst) {
       const oldEntry = inspected.entry!
-      const search = { mayBeNewer: inCopiedDirectory.has(inspected) }
-      const to = knownRenames.has(oldEntry.path) ? undefined : this.#claim(oldEntry, search)
-      if (to === undefined) {
-        this.#vote(oldEntry.path, knownRenames.get(oldEntry.path))
-        continue
+
+      let newPath = batch.knownRenames.get(oldEntry.path)
+      if (newPath === undefined) {
+        const copy = this.#claimCopy(oldEntry, { mayBeNewer: inCopiedDirectory.has(inspected) })
+        if (copy) newPath = this.#recordMove(oldEntry, copy.path, batch, moves)
       }
-
-      // If the new path was shared in an earlier batch, the move needs an edit of its own.
-      const from = { path: oldEntry.path, tag: oldEntry.tag! }
-      const sharedCopy = editedPaths.has(to) ? undefined : this.#entryLike(oldEntry, to)
-      if (sharedCopy) {
-        const edit = {
-          path: sharedCopy.path,
-          before: sharedCopy.tag,
-          now: sharedCopy.item,
-          from,
-          isLate: true,
-        } as const
-        moves.push({ entry: sharedCopy, edit })
-        editedPaths.add(sharedCopy.path)
-      }
-
-      // If the new path is added in this batch, its edit only has to name the old one.
-      const addingEdit = newAdditions.get(to)
-      if (addingEdit) addingEdit.from ??= from
-
-      const linkedPath = sharedCopy?.path ?? addingEdit?.path
-      this.#vote(oldEntry.path, linkedPath)
+      this.#votes.add(oldEntry.path, newPath)
     }
     return moves
   }
 
-  #remember(addition: Addition, keys: readonly string[]): void {
-    for (const key of keys) {
-      const others = this.#recentAdditions.get(key)?.filter(({ path }) => path !== addition.path) ?? []
-      const latest = others.slice(-(namesakesMax - 1))
-      this.#recentAdditions.set(key, latest.concat(addition))
-    }
+  /**
+   * Records that an entry has moved to `to`, in an edit of the batch or in `moves`. Returns the new path if it could.
+   */
+  #recordMove(oldEntry: IndexEntry, to: string, batch: Batch, moves: LateMove[]): string | undefined {
+    const from = { path: oldEntry.path, tag: oldEntry.tag! }
+
+    // If the new path is added in this batch, its edit only has to name the old one.
+    const addingEdit = batch.newAdditions.get(to)
+    if (addingEdit) addingEdit.from ??= from
+
+    // If it was shared in an earlier batch, the move needs an edit of its own.
+    const entry = batch.editedPaths.has(to) ? undefined : this.#entryLike(oldEntry, to)
+    if (!entry) return addingEdit?.path
+
+    moves.push({ entry, edit: { path: entry.path, before: entry.tag, now: entry.item, from, isLate: true } })
+    batch.editedPaths.add(entry.path)
+    return entry.path
   }
 
   /**
@@ -148,33 +124,23 @@ export class LateMoves {
    * refs are skipped, since a branch often equals its remote branch.
    */
   #inCopiedDirectories(gone: readonly Inspected[], knownRenames: ReadonlyMap<string, string>): Set<Inspected> {
-    // The top of a deleted tree is the path whose parent still exists.
-    const parentExists = ({ parent }: Inspected): boolean => parent !== undefined
-    const deletedTops = new Set(gone.filter(parentExists).map(({ path }) => path))
-    const topOf = (path: string): string => (path === '' || deletedTops.has(path) ? path : topOf(parentOf(path)))
-
-    const hasContent = ({ item }: IndexEntry): boolean => item.type !== 'folder' && item.sizeBytes > 0
-    const inDeletedTrees = gone.filter((inspected) => !parentExists(inspected))
-    const files = inDeletedTrees.filter(({ path, entry }) => hasContent(entry!) && !isGitRef(path))
     const hasCopy = ({ path, entry }: Inspected): boolean =>
-      knownRenames.has(path) || this.#candidates(entry!, path, { mayBeNewer: true }).length > 0
+      knownRenames.has(path) || this.#additions.copiesOf(entry!, path, { mayBeNewer: true }).length > 0
 
     const copied = new Set<Inspected>()
-    for (const tree of Map.groupBy(files, ({ path }) => topOf(path)).values()) {
+    for (const tree of filesByDeletedDirectory(gone)) {
       const isMostlyCopied = 2 * tree.filter(hasCopy).length > tree.length
       if (isMostlyCopied) for (const file of tree) copied.add(file)
     }
     return copied
   }
 
-  /** The added path to which a deleted entry was moved. Each added path is returned only once. */
-  #claim(oldEntry: IndexEntry, search: Search): string | undefined {
+  /** Finds the addition to which a deleted entry was moved, and claims it, so that no other deletion gets it. */
+  #claimCopy(oldEntry: IndexEntry, search: Search): Addition | undefined {
     const { path, item, stat } = oldEntry
-    const vote = this.#votes.get(path)
-    this.#votes.delete(path)
 
     // A file is looked up by its old name. A directory is looked up by the path to which most of its entries have gone.
-    const votedTarget = vote?.lead ? vote.to : undefined
+    const votedTarget = this.#votes.takeWinner(path)
     const lookupPath = item.type === 'folder' ? votedTarget : path
     if (lookupPath === undefined) return undefined
 
@@ -182,31 +148,10 @@ export class LateMoves {
     const hasSameTime = ({ mtimeMs }: Addition): number => Number(mtimeMs === stat.mtimeMs)
     const bestFirst = (a: Addition, b: Addition): number =>
       hasSameTime(b) - hasSameTime(a) || commonSuffixLength(path, b.path) - commonSuffixLength(path, a.path)
-    const [best] = this.#candidates(oldEntry, lookupPath, search).sort(bestFirst)
+    const [best] = this.#additions.copiesOf(oldEntry, lookupPath, search).sort(bestFirst)
 
     if (best) best.isClaimed = true
-    return best?.path
-  }
-
-  /** The recent, unclaimed additions that may be copies of a deleted entry. */
-  #candidates({ path, item, stat }: IndexEntry, lookupPath: string, { mayBeNewer }: Search): Addition[] {
-    const candidates = keysOf(lookupPath, item, stat).flatMap((key) => {
-      const additions = this.#recentAdditions.get(key) ?? []
-      // A file that was added before the deleted one is not its copy.
-      const ownPosition = additions.findIndex((addition) => addition.path === path)
-      const later = ownPosition < 0 ? additions : additions.slice(ownPosition + 1)
-      if (item.type === 'folder') return later
-
-      // A full list may have lost the real copy, so it needs an equal time. The latest addition comes first.
-      const isListFull = additions.length >= namesakesMax
-      const acceptsNewer = mayBeNewer && !isListFull
-      const fits = ({ mtimeMs }: Addition): boolean =>
-        mtimeMs === stat.mtimeMs || (acceptsNewer && mtimeMs > stat.mtimeMs)
-      return later.filter(fits).reverse()
-    })
-
-    const isRecent = ({ atMs }: Addition): boolean => this.#deps.clock.monotonicMs() - atMs <= copyMostMs
-    return candidates.filter((addition) => isRecent(addition) && !addition.isClaimed)
+    return best
   }
 
   /** The shared entry at `path`, if it has no pending change and is still a copy of the deleted entry. */
@@ -218,25 +163,20 @@ export class LateMoves {
     const isAlike = item.type === 'folder' ? entry.item.type === 'folder' : isSameContent(entry.item, item)
     return isAlike ? entry : undefined
   }
-
-  /** Counts where an entry has gone towards the vote of its directory, by the Boyer-Moore algorithm. */
-  #vote(from: string, target: string | undefined): void {
-    const keepsName = target !== undefined && nameOf(target) === nameOf(from)
-    const to = keepsName ? parentOf(target) : undefined
-
-    const directory = parentOf(from)
-    const vote = this.#votes.get(directory)
-    if (!vote?.lead) this.#votes.set(directory, { to, lead: 1 })
-    else if (vote.to === to) this.#votes.set(directory, { to, lead: vote.lead + 1 })
-    else this.#votes.set(directory, { to: vote.to, lead: vote.lead - 1 })
-  }
 }
 
-/** A copy that is older than this does not count as a move, even if constant changes keep `expire` from dropping it. */
-const copyMostMs = 600_000
+/** Groups the deleted files by the outermost deleted directory above them. Leaves out empty files and Git's refs. */
+function filesByDeletedDirectory(gone: readonly Inspected[]): Iterable<Inspected[]> {
+  // The top of a deleted tree is the path whose parent is still on the disk. `parent` is the stat of that parent.
+  const parentExists = ({ parent }: Inspected): boolean => parent !== undefined
+  const deletedTops = new Set(gone.filter(parentExists).map(({ path }) => path))
+  const topOf = (path: string): string => (path === '' || deletedTops.has(path) ? path : topOf(parentOf(path)))
 
-/** The most additions that are remembered for one name and content. */
-const namesakesMax = 32
+  const hasContent = ({ item }: IndexEntry): boolean => item.type !== 'folder' && item.sizeBytes > 0
+  const inDeletedTrees = gone.filter((inspected) => !parentExists(inspected))
+  const files = inDeletedTrees.filter(({ path, entry }) => hasContent(entry!) && !isGitRef(path))
+  return Map.groupBy(files, ({ path }) => topOf(path)).values()
+}
 
 function isDeletionOfShared({ inspected, item }: Read): boolean {
   return !item && inspected.entry?.tag !== undefined
@@ -254,18 +194,4 @@ function commonSuffixLength(a: string, b: string): number {
 
 function isGitRef(path: string): boolean {
   return `/${path}`.includes('/refs/')
-}
-
-/**
- * The keys that match the old and the new path of a move. A file has one for its content, time and inode, and, unless
- * it is empty, one for its content and name. A directory's only key is the given path.
- */
-function keysOf(path: string, item: Item, { mtimeMs, inode }: FileStat): string[] {
-  if (item.type === 'folder') return [`directory ${path}`]
-
-  const content = keyOfBlock(item.cid)
-  const keys: string[] = []
-  if (inode !== undefined) keys.push(`${content} ${mtimeMs} ${inode}`)
-  if (item.sizeBytes > 0) keys.push(`${content}/${nameOf(path)}`)
-  return keys
 }

@@ -2,7 +2,6 @@
 // can take it to the new path. This module finds the followers in a synchronized directory, observes what could keep
 // them from moving, and carries out the plan of folders/moves/plan.ts. No rename replaces an entry.
 import { sep } from 'node:path'
-import { useFallback } from '../../../../base/failures.ts'
 import { isTemporary } from '../../../../content/files/write/temporary.ts'
 import { companionsOf, type Follower, type FollowerMove, obstacleOf, planMoves } from '../../../moves/plan.ts'
 import { isAsidePath } from '../../apply/aside-places.ts'
@@ -12,6 +11,7 @@ import type { FileStat, UserFiles } from '../../fs/user-files.ts'
 import { type FileIndex, parentOf } from '../../index/file-index.ts'
 import type { Exclusions } from '../../scan/exclusions.ts'
 import { hasIdentity } from '../moved-ignores.ts'
+import { inUseAmong } from './entries-in-use.ts'
 
 interface FollowersDeps {
   files: UserFiles
@@ -98,7 +98,7 @@ export class DiskFollowers {
 
   /** Adds the followers below `from` to `found`. */
   async #search(from: string, to: string, found: FoundFollowers): Promise<void> {
-    const { index, inspector, exclusions } = this.#deps
+    const { index, inspector } = this.#deps
     const { names } = await inspector.list(from).catch(() => ({ names: [] }))
 
     const unshared: string[] = []
@@ -115,12 +115,8 @@ export class DiskFollowers {
       const { kind } = inspected.diskStat
       const target = to + path.slice(from.length)
       const isFolder = kind === 'folder'
-      // A path with a queued remote change may be a shared file that was just written and is not indexed yet.
-      const hasQueuedChange = index.wanted(path) !== undefined
-      const isFollower =
-        (!hasQueuedChange && exclusions.ignores(target, isFolder)) || exclusions.ignores(path, isFolder)
 
-      if (isFollower) {
+      if (this.#isIgnoredAtEither(path, target, isFolder)) {
         found.entries.push({ path, target, kind, isMount, identity: identityOf(inspected.diskStat) })
       } else if (isFolder && !isMount) {
         // This directory may contain only ignored files, and so was never shared.
@@ -129,6 +125,17 @@ export class DiskFollowers {
         if (found.entries.length > countBefore) found.directories.push(path)
       }
     }
+  }
+
+  /** True if an entry is ignored at its old path, or would be at its new one. */
+  #isIgnoredAtEither(path: string, target: string, isFolder: boolean): boolean {
+    const { index, exclusions } = this.#deps
+
+    // A path with a queued remote change may be a shared file that was just written and is not indexed yet.
+    const hasQueuedChange = index.wanted(path) !== undefined
+    if (!hasQueuedChange && exclusions.ignores(target, isFolder)) return true
+
+    return exclusions.ignores(path, isFolder)
   }
 
   /** False if the entry has stayed. */
@@ -141,6 +148,8 @@ export class DiskFollowers {
     const from = root.at(entry.path)
     const to = root.at(entry.target)
     if (entry.kind !== 'folder') return await files.move(from, to)
+
+    // `move` refuses an existing target by itself, but takes no directories.
     return !(await files.stat(to)) && (await files.rename(from, to))
   }
 
@@ -166,9 +175,8 @@ export class DiskFollowers {
       exclusions.ignoresWithoutMoves(target, kind === 'folder')
 
     // Reading a whole directory is costly, so skip those that stay anyway.
-    const pathsInUse = await this.#inUseAmong(
-      entries.filter((entry) => isTargetIgnored(entry) && !this.#isImmovable(entry)),
-    )
+    const candidates = entries.filter((entry) => isTargetIgnored(entry) && !this.#isImmovable(entry))
+    const pathsInUse = await inUseAmong(this.#deps, candidates)
 
     const followers: Follower[] = []
     for (const entry of entries) {
@@ -201,49 +209,6 @@ export class DiskFollowers {
 
     return isMount || containsHome || isShared || !exclusions.selected.has(parentOf(target))
   }
-
-  /** The paths of the entries that may be in use. The system does not report every use, so a doubt counts as one. */
-  async #inUseAmong(entries: readonly FoundEntry[]): Promise<Set<string>> {
-    const { files, root } = this.#deps
-    const pathsInUse = new Set<string>()
-    const entryPathByFile = new Map<string, string>()
-
-    for (const { path, kind } of entries) {
-      if (kind === 'file') entryPathByFile.set(root.at(path), path)
-      if (kind !== 'folder') continue
-
-      const filesInside = await this.#filesBelow(path).catch(useFallback)
-      if (!filesInside || hasDatabaseWithJournal(filesInside)) pathsInUse.add(path)
-      else for (const file of filesInside) entryPathByFile.set(file, path)
-    }
-    if (entryPathByFile.size === 0) return pathsInUse
-
-    // If the check fails, all files count as in use.
-    const allFiles = [...entryPathByFile.keys()]
-    const filesInUse = await files.inUse(allFiles).catch(() => allFiles)
-    for (const file of filesInUse) pathsInUse.add(entryPathByFile.get(file)!)
-    return pathsInUse
-  }
-
-  /** Returns absolute paths. Throws if a part of the directory cannot be read. */
-  async #filesBelow(top: string): Promise<Set<string>> {
-    const { files, root } = this.#deps
-    const directories = [top]
-    const found = new Set<string>()
-
-    for (const directory of directories) {
-      const { names } = await files.list(root.at(directory))
-      const paths = names.map((name) => pathIn(directory, name))
-      const stats = await files.statAll(paths.map((path) => root.at(path)))
-
-      for (const [at, stat] of stats.entries()) {
-        if (stat instanceof Error) throw stat
-        if (stat?.kind === 'folder') directories.push(paths[at]!)
-        else if (stat?.kind === 'file') found.add(root.at(paths[at]!))
-      }
-    }
-    return found
-  }
 }
 
 /** Identifies an entry across renames and edits. Undefined if its disk has no stable inodes. */
@@ -258,8 +223,4 @@ function identityOf(stat: FileStat): string | undefined {
 /** True only if it is certain that `stat` describes the entry that was found. */
 export function isSameEntry({ identity }: Pick<FoundEntry, 'identity'>, stat: FileStat | undefined): boolean {
   return identity !== undefined && stat !== undefined && identityOf(stat) === identity
-}
-
-function hasDatabaseWithJournal(files: ReadonlySet<string>): boolean {
-  return files.values().some((path) => files.has(`${path}-wal`) || files.has(`${path}-journal`))
 }
