@@ -51,15 +51,14 @@ export function removed(pin: Pin, nowMs: number, trashMs: number): Pin {
 export function removedVersion(pin: Pin, version: number, nowMs: number, trashMs: number): Pin {
   const isOfVersion = (pinRequest: PinRequest): boolean => cidVersionOf(pin, pinRequest) === version
   const active = pin.pinRequests.filter((pinRequest) => !isRemoved(pinRequest))
-
   const isOtherVersionPinned = !active.every(isOfVersion)
-  if (!isOtherVersionPinned) return removed(pin, nowMs, trashMs)
+
+  // Without a trash period, the requests that are in the trash end too.
+  const removable = trashMs > 0 ? active : pin.pinRequests
 
   // If this version has nothing to remove, the user has named the same content by its other CID, and means all of it.
-  const removable = trashMs > 0 ? active : pin.pinRequests
-  if (!removable.some(isOfVersion)) return removed(pin, nowMs, trashMs)
-
-  return trashOrEnd(pin, isOfVersion, nowMs, trashMs)
+  const sparesOtherVersion = isOtherVersionPinned && removable.some(isOfVersion)
+  return sparesOtherVersion ? trashOrEnd(pin, isOfVersion, nowMs, trashMs) : removed(pin, nowMs, trashMs)
 }
 
 /** The part of a pin that can be restored: the requests for each CID version that only the trash has. */
@@ -70,8 +69,8 @@ export function trashOf(pin: Pin): Pin {
 }
 
 /**
- * Removes the request with this tag, a name that it was given when it was made, such as `public`. It goes to the trash
- * only if it was the last active request, and then replaces any tagged requests there.
+ * Removes the active request with this tag, a name that it was given when it was made, such as `public`. It goes to the
+ * trash only if no other request keeps the content. Otherwise it ends at once.
  */
 export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number): Pin {
   const isSelected = (pinRequest: PinRequest): boolean => tagOf(pinRequest) === tag && !isRemoved(pinRequest)
@@ -80,7 +79,9 @@ export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number
   const hasOtherActive = pin.pinRequests.some((pinRequest) => !isSelected(pinRequest) && !isRemoved(pinRequest))
   if (trashMs === 0 || hasOtherActive) return withoutRequests(pin, isSelected, nowMs)
 
-  const rest = withoutRequests(pin, (pinRequest) => isRemoved(pinRequest) && tagOf(pinRequest) !== undefined, nowMs)
+  // The trash keeps only the latest tagged request, so the earlier ones there end.
+  const isTaggedTrash = (pinRequest: PinRequest): boolean => isRemoved(pinRequest) && tagOf(pinRequest) !== undefined
+  const rest = withoutRequests(pin, isTaggedTrash, nowMs)
   return toTrash(rest, isSelected, nowMs, trashMs)
 }
 
@@ -104,6 +105,8 @@ export function hasEnded(pinRequest: PinRequest, { nowMs, provenMs }: Deadline):
 export function afterExpiry(pin: Pin, nowMs: number, trashMs: number, provenMs = nowMs): Pin {
   const isOver = (pinRequest: PinRequest) => hasEnded(pinRequest, { nowMs, provenMs })
   const trashed = trashMs > 0 ? toTrash(pin, isOver, nowMs, trashMs) : pin
+
+  // The requests that were just moved have a new expiry time, against which they are checked here.
   return withoutRequests(trashed, isOver, nowMs)
 }
 
@@ -171,7 +174,7 @@ async function isStillTrash(
   return false
 }
 
-/** Moves requests into or out of the trash: each ends, and is replaced by one whose ID counts one more move. */
+/** Moves requests into or out of the trash. Each ends and gets a successor: `abc` becomes `abc.1`, and then `abc.2`. */
 function withSuccessors(pin: Pin, isSelected: RequestFilter, nowMs: number, expiresMs: number | undefined): Pin {
   const successors = pin.pinRequests.filter(isSelected).map((pinRequest): PinRequest => {
     const { stem, turns } = turnsOf(pinRequest.id)

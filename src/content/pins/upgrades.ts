@@ -6,10 +6,8 @@
 // Known levels are cached in a local table. The synchronous queries ask nobody. The asynchronous ones first
 // ask the members whose cached level is too low, since those may have been upgraded.
 
-import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
+import { type Abortable, abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
-import { sleep } from '../../base/clock.ts'
-import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
@@ -17,37 +15,26 @@ import { type Member, surveyRestMs } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { PinsError, upgradeText } from './errors.ts'
 import { groupTimes } from './groups/limits.ts'
-import type { PinClient } from './peers.ts'
+import { levelOf, levelPrefix, MemberLevels, type MemberLevelsDeps } from './member-levels.ts'
 import type { PinsDeps } from './ports.ts'
-import type { Presence } from './presence.ts'
 
 /** The level that each feature needs. A level includes all lower ones. */
 const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5, series: 6 }
 /** The level of this version of potluck. */
 export const poolLevel = levels.series
-/** The key prefix of a member's level record, and of the local row that caches it. */
-const prefix = 'level/'
 
-type UpgradesDeps = Pick<
-  PinsDeps,
-  'membership' | 'records' | 'table' | 'readableTable' | 'clock' | 'rights' | 'log'
-> & {
-  presence: Presence
-  peers: PinClient
-}
+type UpgradesDeps = MemberLevelsDeps & Pick<PinsDeps, 'rights'>
 
 export class Upgrades extends WakeableWorker {
   readonly name = 'releases of members'
   readonly #deps: UpgradesDeps
-  /** Members that answered without a level, as versions without groups do, with their incarnation at the time. */
-  readonly #outdated = new Map<PeerId, number>()
-  /** Members that have answered, with their incarnation at the time. */
-  readonly #answered = new Map<PeerId, number>()
+  readonly #known: MemberLevels
   #attempts = 0
 
   constructor(deps: UpgradesDeps) {
     super()
     this.#deps = deps
+    this.#known = new MemberLevels(deps)
   }
 
   onMembersChanged(): void {
@@ -67,16 +54,16 @@ export class Upgrades extends WakeableWorker {
 
   /** True only if the member has answered without a level, and so does not support groups. */
   isOutdated(peer: PeerId): boolean {
-    return this.#outdated.has(peer)
+    return this.#known.outdated.has(peer)
   }
 
   get outdatedCount(): number {
-    return this.#outdated.size
+    return this.#known.outdated.size
   }
 
   /** Members that are not known to support groups. */
   pending(): PeerId[] {
-    return this.#membersBelow(levels.groups).map(({ peer }) => peer)
+    return this.#known.below(levels.groups).map(({ peer }) => peer)
   }
 
   /**
@@ -84,7 +71,7 @@ export class Upgrades extends WakeableWorker {
    * groups. A new member that is slow, or fails before it has answered, then holds up no request.
    */
   get mayLackGroups(): boolean {
-    return this.#membersBelow(levels.groups).some(({ peer, knowsPresence }) => !knowsPresence || this.isOutdated(peer))
+    return this.#known.below(levels.groups).some(({ peer, knowsPresence }) => !knowsPresence || this.isOutdated(peer))
   }
 
   /**
@@ -92,15 +79,15 @@ export class Upgrades extends WakeableWorker {
    * leave it out of its reports.
    */
   get haveSeries(): boolean {
-    return this.#membersBelow(levels.series).length === 0
+    return this.#known.below(levels.series).length === 0
   }
 
   /** Like `pending`, after asking the members that have not answered since their last start. */
   async check({ signal }: Abortable = {}): Promise<PeerId[]> {
-    const unknown = this.#membersBelow(levels.groups).filter(
-      ({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation,
-    )
-    await Promise.all(unknown.map((member) => this.#askPatiently(member, signal)))
+    const unknown = this.#known
+      .below(levels.groups)
+      .filter(({ peer, incarnation }) => this.#known.outdated.get(peer) !== incarnation)
+    await Promise.all(unknown.map((member) => this.#known.askPatiently(member, signal)))
     return this.pending()
   }
 
@@ -131,67 +118,70 @@ export class Upgrades extends WakeableWorker {
    */
   async longNamesRefusal({ signal }: Abortable = {}): Promise<Error | undefined> {
     const present = this.#possiblyUpgraded().filter(({ peer }) => this.#deps.presence.seesPeer(peer))
-    await Promise.all(present.map((member) => this.#askPatiently(member, signal)))
+    await Promise.all(present.map((member) => this.#known.askPatiently(member, signal)))
 
-    const pending = this.#withoutForm4()
+    const pending = this.#mayLackForm4()
     if (pending.length === 0) return undefined
     return new PinsError('UPGRADE_NEEDED', upgradeText(`a name of more than ${limits.nameBytesMax} bytes`, pending))
-  }
-
-  /** Members that have said since their last start that they support form 3, but not form 4. */
-  knownWithoutForm4(): PeerId[] {
-    const unsure = new Set([...this.#possiblyUpgraded(), ...this.#membersBelow(levels.form3)].map(({ peer }) => peer))
-    return this.#withoutForm4().filter((peer) => !unsure.has(peer))
-  }
-
-  /** Members not known to support form 4. Storage machines are left out, because they never read a folder's map. */
-  #withoutForm4(): PeerId[] {
-    const { rights } = this.#deps
-    const readsMaps = (peer: PeerId): boolean => rights?.roleOf(peer) !== 'storage'
-
-    const pending = this.#membersBelow(levels.form4).map(({ peer }) => peer)
-    return pending.filter((peer) => readsMaps(peer) && this.#levelKnownOutsideVault(peer) < levels.form4)
-  }
-
-  /** Members below this version's level that have not answered since their last start. */
-  #possiblyUpgraded(): Member[] {
-    return this.#membersBelow(poolLevel).filter(({ peer, incarnation }) => this.#answered.get(peer) !== incarnation)
   }
 
   /** Online members that answer that they support groups, but not form 3. */
   async withoutForm3({ signal }: Abortable = {}): Promise<PeerId[]> {
     const { presence } = this.#deps
-    const present = this.#membersBelow(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
-    await Promise.all(present.map((member) => this.#ask(member, signal)))
+    const present = this.#known.below(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
+    await Promise.all(present.map((member) => this.#known.ask(member, signal)))
     return this.knownWithoutForm3().filter((peer) => presence.seesPeer(peer))
   }
 
   /** Like `withoutForm3`, but from the cached levels, and including offline members. */
   knownWithoutForm3(): PeerId[] {
     const isBetween = (level: number): boolean => level >= levels.groups && level < levels.form3
-    const pending = this.#membersBelow(levels.form3).map(({ peer }) => peer)
-    return pending.filter((peer) => isBetween(levelOf(this.#deps.table.get(prefix + peer))))
+    const pending = this.#known.below(levels.form3).map(({ peer }) => peer)
+    return pending.filter((peer) => isBetween(this.#known.cached(peer)))
   }
 
   /** True unless every member is known to run a version after 0.2.0. */
   get mayLackForm3(): boolean {
-    return this.#membersBelow(levels.form3).length > 0
+    return this.#known.below(levels.form3).length > 0
+  }
+
+  /** Members that have said since their last start that they support form 3, but not form 4. */
+  knownWithoutForm4(): PeerId[] {
+    const unsure = new Set([...this.#possiblyUpgraded(), ...this.#known.below(levels.form3)].map(({ peer }) => peer))
+    return this.#mayLackForm4().filter((peer) => !unsure.has(peer))
+  }
+
+  /** Members not known to support form 4. Storage machines are left out, because they never read a folder's map. */
+  #mayLackForm4(): PeerId[] {
+    const { rights } = this.#deps
+    const readsMaps = (peer: PeerId): boolean => rights?.roleOf(peer) !== 'storage'
+
+    const pending = this.#known.below(levels.form4).map(({ peer }) => peer)
+    return pending.filter((peer) => readsMaps(peer) && this.#known.cachedByOtherInstance(peer) < levels.form4)
+  }
+
+  /** Members below this version's level that have not answered since their last start. */
+  #possiblyUpgraded(): Member[] {
+    return this.#known
+      .below(poolLevel)
+      .filter(({ peer, incarnation }) => this.#known.answered.get(peer) !== incarnation)
   }
 
   async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
-    await Promise.all(this.#membersBelow(level).map((member) => this.#askPatiently(member, signal)))
+    await Promise.all(this.#known.below(level).map((member) => this.#known.askPatiently(member, signal)))
 
-    const pending = this.#membersBelow(level)
+    const pending = this.#known
+      .below(level)
       .map(({ peer }) => peer)
-      .filter((peer) => this.#levelKnownOutsideVault(peer) < level)
+      .filter((peer) => this.#known.cachedByOtherInstance(peer) < level)
     if (pending.length > 0) throw this.#refusal(feature, pending)
   }
 
   /** An online member that has never reported its version may only be busy, as after a join. */
   #refusal(feature: string, pending: readonly PeerId[]): PinsError {
-    const { presence, table } = this.#deps
+    const { presence } = this.#deps
     const isUnheard = (peer: PeerId): boolean =>
-      presence.seesPeer(peer) && !this.#answered.has(peer) && levelOf(table.get(prefix + peer)) === 0
+      presence.seesPeer(peer) && !this.#known.answered.has(peer) && this.#known.cached(peer) === 0
     if (!pending.every(isUnheard)) return new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
 
     const why = `${feature} needs to know each member's version of potluck, and ${pending.join(', ')} did not answer`
@@ -201,17 +191,17 @@ export class Upgrades extends WakeableWorker {
   /** Updates the cached levels of the other members, and then publishes this member's own. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { records, membership, table } = this.#deps
-    const due = new Map(
-      [...this.#membersBelow(levels.groups), ...this.#possiblyUpgraded()].map((member) => [member.peer, member]),
-    )
+    const unsure = [...this.#known.below(levels.groups), ...this.#possiblyUpgraded()]
+    const due = new Map(unsure.map((member) => [member.peer, member]))
 
     // In a large cluster (`restMs` is 0 in a small one), an online member that does not answer just after a change of
     // members is probably still connecting. Wait for it, since reading its record then takes many requests.
-    const awaitsOnline = this.#attempts === 0 && this.restMs() > 0
-    await Promise.all(due.values().map((member) => this.#ask(member, signal, { awaitsOnline })))
+    const isFirstAttempt = this.#attempts === 0
+    const awaitsOnline = isFirstAttempt && this.restMs() > 0
+    await Promise.all(due.values().map((member) => this.#known.ask(member, signal, { awaitsOnline })))
 
     // Publish this member's own level once, for the times when it is offline.
-    const key = prefix + membership.self
+    const key = levelPrefix + membership.self
     const mustPublish = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
     // Wait while no member could store the record. A storage machine sees no such member for unencrypted records.
     const canBeStored = membership.view().members.some(({ capacity }) => capacity > 0)
@@ -235,85 +225,4 @@ export class Upgrades extends WakeableWorker {
     this.#attempts++
     return { next: 'later', delayMs: backOffMs(this.#attempts, waits) }
   }
-
-  /** The other members whose cached level is lower than `level`, or unknown. */
-  #membersBelow(level: number): Member[] {
-    const { membership, table } = this.#deps
-    const others = membership.members().filter(({ peer, state }) => state !== 'left' && peer !== membership.self)
-    return others.filter(({ peer }) => levelOf(table.get(prefix + peer)) < level)
-  }
-
-  /**
-   * Encrypted content has its own instance of the pins, the *vault*, which may never have met a member. It then uses
-   * the level that the instance for unencrypted content has cached. Outside the vault this is always 0.
-   */
-  #levelKnownOutsideVault(peer: PeerId): number {
-    return levelOf(this.#deps.readableTable?.get(prefix + peer))
-  }
-
-  /** Repeats `#ask` briefly, because a member that has just connected refuses requests until its handshake ends. */
-  async #askPatiently(member: Member, signal: AbortSignal | undefined): Promise<void> {
-    const { presence, clock } = this.#deps
-    const untilMs = clock.monotonicMs() + groupTimes.handshakeMs
-
-    for (;;) {
-      const hasResult = await this.#ask(member, signal)
-      if (hasResult || !presence.seesPeer(member.peer) || clock.monotonicMs() >= untilMs) return
-
-      await sleep(clock, groupTimes.handshakeMs / 20, signal)
-    }
-  }
-
-  /**
-   * Asks a member for its level, or else reads its record. Returns false if neither gave a result. With `awaitsOnline`,
-   * the record of an online member is not read.
-   */
-  async #ask(
-    { peer, incarnation }: Member,
-    signal: AbortSignal | undefined,
-    { awaitsOnline = false } = {},
-  ): Promise<boolean> {
-    const { peers, presence, records, table } = this.#deps
-
-    // The request `used` asks for a member's used space, and the answer also has its level.
-    const askMember = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
-    const answer = presence.seesPeer(peer) ? await this.#probe(peer, askMember, signal) : undefined
-    if (!answer && awaitsOnline && presence.seesPeer(peer)) return false
-
-    let level = answer?.level ?? 0
-    if (!answer) {
-      const readRecord = (signal: AbortSignal) => records.get(prefix + peer, { signal })
-      const record = acceptPartial(await this.#probe(peer, readRecord, signal))
-      for (const { value } of record?.siblings ?? []) level = Math.max(level, levelOf(value))
-    }
-    signal?.throwIfAborted()
-
-    // Cache the result. An answer without a level comes from a version that does not support groups.
-    if (level > 0) {
-      this.#outdated.delete(peer)
-      if (level !== levelOf(table.get(prefix + peer)))
-        await table.write([{ put: prefix + peer, value: Uint8Array.of(level) }])
-    } else if (answer) {
-      this.#outdated.set(peer, incarnation)
-    }
-
-    if (answer) this.#answered.set(peer, incarnation)
-    return level > 0 || answer !== undefined
-  }
-
-  /** Runs a request for a member's level under a time limit. A failure is logged, and gives undefined. */
-  #probe<T>(
-    peer: PeerId,
-    request: (signal: AbortSignal) => Promise<T>,
-    signal: AbortSignal | undefined,
-  ): Promise<T | undefined> {
-    const { clock, log } = this.#deps
-    const what = `asking which version of potluck ${peer} runs`
-    const asking = withDeadline(clock, groupTimes.probeMs, what, request, { signal })
-    return asking.catch(logged(log, 'ask a member for its version', signal))
-  }
-}
-
-function levelOf(value: Uint8Array | undefined): number {
-  return value?.[0] ?? 0
 }

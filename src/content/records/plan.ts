@@ -54,23 +54,30 @@ export function planOf(
   const [owners = [], ...earlier] = rings.groups(partition)
   if (owners.length === 0) throw tooFewOwners(level ?? 'quorum', 0)
 
-  // `among` takes the place of `level` if some members have no vote, and if it yields any groups.
-  let amongGroups: Group[] | undefined
-  if (among && hasNonVoters(rings.view)) {
-    const voters = votersOfKey(deps, partition)
-    amongGroups = among === 'awake' ? awakeGroups(owners, livenessOf) : voterGroups(owners, voters)
-  }
-  const groups = amongGroups ?? [
+  const replacingGroups = among && groupsAmong(deps, among, { partition, owners, livenessOf })
+  const groups = replacingGroups ?? [
     currentGroup(owners, level, isStrict),
     ...earlier.map((each) => earlierGroup(each, level)),
   ]
 
-  const usesStandIns = !isStrict && !amongGroups
+  const usesStandIns = !isStrict && !replacingGroups
   const standIns = usesStandIns ? standInsOf(deps, partition, { owners, asksAll, livenessOf }) : []
 
   // A caller that requires a number of answers prefers waiting for owners that seem dead to getting too few.
   const isPatient = isStrict || level !== undefined
   return { groups, standIns, asksAll, isPatient, livenessOf }
+}
+
+/** The groups that `among` asks for. Undefined if `level` applies after all, as when every member has a vote. */
+function groupsAmong(
+  deps: PlanDeps,
+  among: 'voters' | 'awake',
+  { partition, owners, livenessOf }: { partition: number; owners: readonly PeerId[]; livenessOf: Plan['livenessOf'] },
+): Group[] | undefined {
+  if (!hasNonVoters(deps.rings.view)) return undefined
+
+  const voters = votersOfKey(deps, partition)
+  return among === 'awake' ? awakeGroups(owners, livenessOf) : voterGroups(owners, voters)
 }
 
 function standInsOf(
@@ -92,12 +99,12 @@ function currentGroup(owners: readonly PeerId[], level: Level | undefined, isStr
   const wanted = needOf(level ?? 'quorum', owners.length)
   if (wanted === undefined) throw tooFewOwners(level as Level, owners.length)
 
-  const need = isStrict ? Math.max(wanted, needOf('quorum', owners.length)!) : wanted
+  const need = isStrict ? Math.max(wanted, majorityOf(owners.length)) : wanted
   return { owners, need }
 }
 
 function earlierGroup(owners: readonly PeerId[], level: Level | undefined): Group {
-  const need = level === 'one' ? 1 : needOf('quorum', owners.length)!
+  const need = level === 'one' ? 1 : majorityOf(owners.length)
   return { owners, need }
 }
 
@@ -122,11 +129,11 @@ function voterGroups(owners: readonly PeerId[], voters: readonly PeerId[]): Grou
   const notStoring = voters.length - storing.length
   const need = Math.max(1, majorityOf(voters.length) - notStoring)
 
-  // The second group is the real condition. The first only makes a write go to every owner.
-  return [
-    { owners, need },
-    { owners: storing, need },
-  ]
+  // `votingOwners` is the real condition. `allOwners` is met whenever that is, and only makes a write go to every
+  // owner.
+  const allOwners = { owners, need }
+  const votingOwners = { owners: storing, need }
+  return [allOwners, votingOwners]
 }
 
 export function tooFewOwners(level: Level, owners: number): RecordsError {

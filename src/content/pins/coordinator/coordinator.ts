@@ -12,7 +12,6 @@ import { SleepWatch } from '../../../base/sleep.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { ActivityDeps } from '../../../core/activities.ts'
 import { limits } from '../../../core/limits.ts'
-import { viewKey } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Table } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
@@ -28,8 +27,10 @@ import type { PinRecord, PinsSettings } from '../ports.ts'
 import type { PassedTime } from '../retention.ts'
 import { isSmall, smallPins } from '../small-pins.ts'
 import type { Upgrades } from '../upgrades.ts'
+import { ClusterWatch } from './cluster-watch.ts'
 import { type Decision, type DecisionInput, decide, type QueuePosition } from './decide.ts'
 import { type DormantDeps, DormantPins } from './dormant-pins.ts'
+import { IdlePins } from './idle-pins.ts'
 import { PinSchedule } from './pin-schedule.ts'
 import type { Plan } from './plan.ts'
 import { DormantReview } from './review.ts'
@@ -68,8 +69,7 @@ export class Coordinator extends WakeableWorker {
   readonly #dormant: DormantPins | undefined
   readonly #review: DormantReview | undefined
   readonly #gate: BacklogGate
-  /** The keys of the pins that may become dormant, the next one first. */
-  readonly #idle = new Set<string>()
+  readonly #idle: IdlePins | undefined
   readonly #idleMost: number
   readonly #schedule = new PinSchedule({ pins: this.#pins, isPeerIdle: () => this.#deps.activity?.isIdle === true })
   /** The keys of the groups with a holder that waits for its first audit. */
@@ -79,10 +79,7 @@ export class Coordinator extends WakeableWorker {
   readonly #queues = new Map<PeerId, QueuePosition>()
   /** Cluster time of the next expiry of a pin request. */
   #nextEndMs = Number.POSITIVE_INFINITY
-  /** The incarnation number of each member that was online at the last step. It changes when the member returns. */
-  #present = new Map<PeerId, number>()
-  /** A fingerprint of the cluster state that affects plans, as of the last step. */
-  #clusterFingerprint = ''
+  readonly #cluster = new ClusterWatch()
   onUnproven: () => void = () => {}
 
   constructor(deps: CoordinatorDeps, settings: Pick<PinsSettings, 'copies' | 'trashMs' | 'rowsInMemory'>) {
@@ -93,11 +90,14 @@ export class Coordinator extends WakeableWorker {
     this.#sleep = new SleepWatch(deps.clock, pinTimes.coordinatorSleptMs, { isPolled: true })
     this.#gate = new BacklogGate(deps.clock)
     this.#idleMost = settings.rowsInMemory ?? limits.rowsInMemoryMax
-    if (!deps.dormancy) return
 
-    const dormantDeps = { ...deps, ...deps.dormancy, inMemory: this.#pins, owners: () => this.copies }
-    this.#dormant = new DormantPins(dormantDeps)
-    this.#review = new DormantReview(dormantDeps, this.#dormant)
+    if (deps.dormancy) {
+      const dormantDeps = { ...deps, ...deps.dormancy, inMemory: this.#pins, owners: () => this.copies }
+      this.#dormant = new DormantPins(dormantDeps)
+      this.#review = new DormantReview(dormantDeps, this.#dormant)
+      const idleDeps = { pins: this.#pins, schedule: this.#schedule, dormant: this.#dormant, review: this.#review }
+      this.#idle = new IdlePins(idleDeps, this.#idleMost)
+    }
   }
 
   /** The pins to `follow` at the start. Undefined for all. */
@@ -124,7 +124,7 @@ export class Coordinator extends WakeableWorker {
     if (!pin) {
       this.#pins.delete(key)
       this.#schedule.forget(key)
-      this.#idle.delete(key)
+      this.#idle?.forget(key)
       return
     }
 
@@ -233,7 +233,7 @@ export class Coordinator extends WakeableWorker {
     this.#dormant?.claims.noteAudit(peer, answer)
   }
 
-  /** What this machine coordinates, for counting. One wanted dormant pin stands for all that are alike. */
+  /** The coordinated pins, each with the number of pins that it represents: similar dormant ones share an example. */
   *counted(): Generator<[TrackedPin, count: number]> {
     for (const tracked of this.coordinated()) yield [tracked, 1]
     yield* this.#dormant?.examples() ?? []
@@ -336,7 +336,7 @@ export class Coordinator extends WakeableWorker {
     const decisions = this.#decide(due, input)
     const outcome = await abortable(execute(this.#deps, decisions, signal), signal)
     this.#applyOutcome(outcome)
-    this.#retire(due, decisions)
+    this.#idle?.afterStep(due, decisions)
 
     return this.#nextStep(mayLoad)
   }
@@ -364,8 +364,8 @@ export class Coordinator extends WakeableWorker {
   }
 
   async #noticeDormant(dormant: DormantPins, isChanged: boolean, signal: AbortSignal): Promise<void> {
-    const hasLearned = dormant.hasAny && (await dormant.updateClaims(signal))
-    await this.#review?.notice({ isChanged: isChanged || hasLearned })
+    const hasComparedSummaries = dormant.hasAny && (await dormant.updateClaims(signal))
+    await this.#review?.notice({ isChanged: isChanged || hasComparedSummaries })
   }
 
   #add(tracked: TrackedPin): void {
@@ -373,44 +373,6 @@ export class Coordinator extends WakeableWorker {
     this.#dormant?.noteMoved()
     this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(tracked.pin))
     this.recheck(tracked.key)
-  }
-
-  /** Notes which of the pins of a step need no work now, and lets the oldest of those become dormant. */
-  #retire(keys: Iterable<string>, decisions: ReadonlyMap<TrackedPin, Decision>): void {
-    const dormant = this.#dormant
-    if (!dormant) return
-
-    for (const key of keys) {
-      const tracked = this.#pins.get(key)
-      // A pin that is still idle is added again below, which moves it to the end of the queue.
-      this.#idle.delete(key)
-      if (!tracked || tracked.pin.group) continue
-
-      // An unsettled pin counts as idle too if this step could do nothing for it.
-      const isBusy = this.#schedule.unsettled.has(key) && decisions.has(tracked)
-      if (isBusy) continue
-
-      this.#idle.add(key)
-      dormant.claims.noteRefusals(tracked)
-    }
-
-    if (dormant.isPossible) this.#evictIdle(dormant)
-  }
-
-  #evictIdle(dormant: DormantPins): void {
-    for (const key of this.#idle) {
-      if (this.#idle.size <= this.#idleMost) break
-      this.#idle.delete(key)
-
-      const tracked = this.#pins.get(key)
-      const isDue = this.#schedule.isDueOrPostponed(key)
-      if (!tracked || isDue || !dormant.mayLeaveMemory(tracked)) continue
-
-      this.#pins.delete(key)
-      this.#schedule.unsettled.delete(key)
-      dormant.noteDormant(tracked)
-      this.#review?.noteDormant(tracked)
-    }
   }
 
   /** The keys for this step, including the next batch of new small pins if its time has come. */
@@ -424,8 +386,10 @@ export class Coordinator extends WakeableWorker {
   #decisionInput(mayExpire: boolean): DecisionInput {
     const { membership, presence, upgrades, clock, time, passed } = this.#deps
     const trashMs = this.#trashMs
-    // The trash expires by `provenMs`: the present time, reckoned from a cutoff that a wrong clock cannot advance.
-    const deadline = { nowMs: time.nowMs(), provenMs: passed.expiredBeforeMs(trashMs) + trashMs }
+    const nowMs = time.nowMs()
+    // Whatever went to the trash before the cutoff has spent `trashMs` there, even if the clock has jumped.
+    const cutoffMs = passed.expiredBeforeMs(trashMs)
+    const deadline = { nowMs, provenMs: cutoffMs + trashMs }
 
     return {
       membership,
@@ -454,6 +418,7 @@ export class Coordinator extends WakeableWorker {
   }
 
   #remember(tracked: TrackedPin, { isSettled, ask, timers, forgetsAnswers, needsAudit }: Decision): void {
+    // A decision without `isSettled` leaves the pin as it was.
     if (isSettled === true) this.#schedule.unsettled.delete(tracked.key)
     if (isSettled === false) this.#schedule.unsettled.add(tracked.key)
 
@@ -511,24 +476,7 @@ export class Coordinator extends WakeableWorker {
    * returned, because they may have lost their copies.
    */
   #noticeMembers(): boolean {
-    const { membership, presence, upgrades } = this.#deps
-
-    const present = new Map<PeerId, number>()
-    for (const member of membership.members()) {
-      if (presence.isHere(member)) present.set(member.peer, member.incarnation)
-    }
-    const returned = [...present.keys()].filter((peer) => this.#present.get(peer) !== present.get(peer))
-
-    const fingerprint = [
-      viewKey(membership.view()),
-      upgrades.outdatedCount,
-      presence.mayAdd,
-      presence.seesMajority,
-      present.size,
-    ].join()
-    const isChanged = fingerprint !== this.#clusterFingerprint || returned.length > 0
-    this.#present = present
-    this.#clusterFingerprint = fingerprint
+    const { isChanged, returned } = this.#cluster.update(this.#deps)
     if (!isChanged) return false
 
     for (const tracked of this.#pins.values()) {

@@ -38,7 +38,7 @@ export async function coverState(set: LiveSet, root: CID, how: Cover): Promise<b
 class Coverage {
   readonly #set: LiveSet
   readonly #root: CID
-  readonly #how: Cover
+  readonly #options: Cover
   readonly #batches: Record<Kind, { entries: Entry[]; bytes: number }> = {
     data: { entries: [], bytes: 0 },
     index: { entries: [], bytes: 0 },
@@ -50,15 +50,14 @@ class Coverage {
   readonly #groupBytes: number
   /** Blocks that must be fetched, or declared missing, before they can be appended. */
   #toAdopt: { cid: CID; kind: Kind }[] = []
-  /** Some block is in no group. */
-  #hasGap = false
+  #hasUngroupedBlock = false
   /** The blocks below some node were not checked, because the node could not be read during the walk. */
-  #hasUnchecked = false
+  #needsAnotherWalk = false
 
   constructor(set: LiveSet, root: CID, how: Cover) {
     this.#set = set
     this.#root = root
-    this.#how = how
+    this.#options = how
     this.#queued = new BlockIndex(set.deps.random)
     this.#declaredMissing = new BlockIndex(set.deps.random)
     this.#groupBytes = set.deps.groups.bytesMax
@@ -71,23 +70,25 @@ class Coverage {
   async run(): Promise<boolean> {
     const set = this.#set
     const root = this.#root
-    const { signal } = this.#how
+    const { signal } = this.#options
 
     const fetch = async (nodes: CID[]): Promise<void> => {
       await this.#fetchAndListUnavailable(nodes)
     }
     await walkBlocks(set.deps, root, (cid, kind) => this.#visit(cid, kind), { base: set.covered, fetch, signal })
-    await this.#adoptAbsent()
+    await this.#adoptPending()
     await this.#flush('data')
 
     // Append the root last, and only if every other block is in a group.
     const rootBytes = set.deps.readable.sizeOf(root)
-    const endsWithRoot = !this.#hasGap && !set.groupOf(root) && rootBytes !== undefined
+    const endsWithRoot = !this.#hasUngroupedBlock && !set.groupOf(root) && rootBytes !== undefined
     if (endsWithRoot) this.#batches.index.entries.push(entryOf(root, rootBytes))
     await this.#flush('index', { endsWithRoot })
 
-    if (this.#hasGap || this.#hasUnchecked || !set.groupOf(root)) return false
-    if (this.#how.onGrouped) await this.#how.onGrouped()
+    const areAllGrouped = !this.#hasUngroupedBlock && !this.#needsAnotherWalk && Boolean(set.groupOf(root))
+    if (!areAllGrouped) return false
+
+    if (this.#options.onGrouped) await this.#options.onGrouped()
     await set.setCovered(root)
     return true
   }
@@ -96,9 +97,9 @@ class Coverage {
    * Handles one block of the walk: skips it, notes a gap, or queues it. Returns a promise if a full batch is written.
    */
   #visit(cid: CID, found: Kind | 'unreadable'): Promise<void> | undefined {
-    const { role } = this.#how
+    const { role } = this.#options
     if (this.#set.groupOf(cid)) {
-      this.#hasUnchecked ||= found === 'unreadable'
+      this.#needsAnotherWalk ||= found === 'unreadable'
       return undefined
     }
     if (this.#queued.has(cid) || cid === this.#root) return undefined
@@ -112,7 +113,7 @@ class Coverage {
     const isHere = found !== 'unreadable' && this.#set.deps.readable.has(cid)
     const mayAppend = role === 'adopt' || (role === 'author' && isHere)
     if (!mayAppend) {
-      this.#hasGap = true
+      this.#hasUngroupedBlock = true
       return undefined
     }
 
@@ -120,7 +121,7 @@ class Coverage {
     if (isHere && !isDeclaredMissing) return this.#add(cid, kind)
 
     this.#toAdopt.push({ cid, kind })
-    return this.#toAdopt.length >= groupLimits.blocksAdopted ? this.#adoptAbsent() : undefined
+    return this.#toAdopt.length >= groupLimits.blocksAdopted ? this.#adoptPending() : undefined
   }
 
   #add(cid: CID, kind: Kind): Promise<void> | undefined {
@@ -139,21 +140,21 @@ class Coverage {
     const batch = this.#batches[kind].entries
     this.#batches[kind] = { entries: [], bytes: 0 }
 
-    let entries = sealing && batch.length > 0 ? await sealing.seal(batch, this.#how) : batch
+    let entries = sealing && batch.length > 0 ? await sealing.seal(batch, this.#options) : batch
     // Sealing omits blocks that cannot be read, as when a file has changed since it was scanned.
-    this.#hasGap ||= entries.length < batch.length
+    this.#hasUngroupedBlock ||= entries.length < batch.length
 
     const subject = endsWithRoot ? this.#subjectOf(entries) : undefined
 
     // One append takes only the first `count` entries.
     while (entries.length > 0) {
-      const { key, count } = await this.#set.append('live', entries, { ...this.#how, kind, subject })
+      const { key, count } = await this.#set.append('live', entries, { ...this.#options, kind, subject })
       const appended = entries.slice(0, count)
       entries = entries.slice(count)
 
       const latest = appended.slice(-groupLimits.recentMax)
       const onlyInUserFiles = ({ cid }: Entry): boolean => !store.has(cid)
-      this.#how.onReferenced?.(key, latest.filter(onlyInUserFiles))
+      this.#options.onReferenced?.(key, latest.filter(onlyInUserFiles))
     }
   }
 
@@ -162,35 +163,37 @@ class Coverage {
     if (!this.#set.deps.sealing) return this.#root
 
     // A private folder uses the root's sealed (encrypted) CID, and names no root if sealing has omitted a block.
-    return this.#hasGap ? undefined : entries.at(-1)?.cid
+    return this.#hasUngroupedBlock ? undefined : entries.at(-1)?.cid
   }
 
   /** Fetches and appends the blocks of `#toAdopt`. Declares those missing that no member has. */
-  async #adoptAbsent(): Promise<void> {
+  async #adoptPending(): Promise<void> {
     const { readable } = this.#set.deps
-    const absent = this.#toAdopt
+    const adopting = this.#toAdopt
     this.#toAdopt = []
-    if (absent.length === 0) return
+    if (adopting.length === 0) return
 
     // Read each block that seems to be here. It may be a reference to a file that has changed, which only a read
     // detects.
-    for (const { cid } of absent) {
-      if (readable.has(cid)) await readable.get(cid, this.#how).catch(missingBlock)
+    for (const { cid } of adopting) {
+      if (readable.has(cid)) await readable.get(cid, this.#options).catch(missingBlock)
     }
-    const unavailable = await this.#fetchAndListUnavailable(absent.map(({ cid }) => cid))
+    const unavailable = await this.#fetchAndListUnavailable(adopting.map(({ cid }) => cid))
 
     const lost: Entry[] = []
-    for (const { cid, kind } of absent) {
+    for (const { cid, kind } of adopting) {
       if (readable.has(cid)) {
         // The walk has not followed the links of a node that was fetched just now, so the state needs another walk.
-        this.#hasUnchecked ||= kind === 'index'
+        this.#needsAnotherWalk ||= kind === 'index'
         await this.#add(cid, kind)
         continue
       }
 
       if (this.#declaredMissing.has(cid)) continue
-      if (unavailable.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
-      else this.#hasGap = true
+
+      const isLost = unavailable.has(cid) && this.#options.isLatest()
+      if (isLost) lost.push(entryOf(cid, 0))
+      else this.#hasUngroupedBlock = true
     }
 
     if (lost.length > 0) await this.#appendMissing(lost)
@@ -201,7 +204,7 @@ class Coverage {
     let remaining = sealing ? await sealing.placeholders(lost) : lost
 
     while (remaining.length > 0) {
-      const { count } = await this.#set.append('missing', remaining, { ...this.#how, kind: 'index' })
+      const { count } = await this.#set.append('missing', remaining, { ...this.#options, kind: 'index' })
       remaining = remaining.slice(count)
     }
   }
@@ -212,13 +215,13 @@ class Coverage {
    */
   async #fetchAndListUnavailable(blocks: CID[]): Promise<ReadonlySet<CID>> {
     const { groups, readable } = this.#set.deps
-    const { sources, signal, fetch } = this.#how
+    const { sources, signal, fetch } = this.#options
     const { absent, isComplete } = await groups.probe(blocks, { first: sources, signal })
 
-    const nowhere = new Set(absent)
-    const elsewhere = blocks.filter((cid) => !nowhere.has(cid) && !readable.has(cid))
-    if (elsewhere.length > 0)
-      await fetch(elsewhere).catch(loggedUnlessAborted(this.#set.deps.log, 'fetch blocks for a group', signal))
-    return isComplete ? nowhere : new Set()
+    const unavailable = new Set(absent)
+    const fetchable = blocks.filter((cid) => !unavailable.has(cid) && !readable.has(cid))
+    if (fetchable.length > 0)
+      await fetch(fetchable).catch(loggedUnlessAborted(this.#set.deps.log, 'fetch blocks for a group', signal))
+    return isComplete ? unavailable : new Set()
   }
 }

@@ -22,16 +22,12 @@ export function infoOfSet(deps: SetInfoDeps, pin: Pin, states: readonly GroupSta
   const { tolerates, ...replication } = summarize(states, wantedCopies, zoneOf)
   const places = placesOf(states).map((place) => ({ ...place, zone: zoneOf(place.peerId) }))
 
-  const { why, cause } = reasonOf(replication, states) ?? {}
+  const { why, cause } = reasonOf(replication, states)
   const { held, holders } = copiesOfSet(deps, pin, states, replication.copies)
   const unfinishedState = replication.state === 'copying' ? 'copying' : 'waiting'
 
-  // `infoOf` supplies the fields that do not depend on holders, such as the CID. It gets no coordinator's report, so
-  // its `why` says that no coordinator has answered, and is dropped.
-  const noReport = undefined
-  const { why: _, ...info } = infoOf(deps, { ...pin, holders: [] }, noReport)
   return {
-    ...info,
+    ...baseInfoOf(deps, pin),
     held,
     ...(tolerates && { tolerates }),
     holders,
@@ -45,17 +41,26 @@ export function infoOfSet(deps: SetInfoDeps, pin: Pin, states: readonly GroupSta
   }
 }
 
+/** Supplies the fields that do not depend on holders, such as the CID. */
+function baseInfoOf(deps: SetInfoDeps, pin: Pin): Omit<PinInfo, 'why'> {
+  // Without a coordinator's report, `why` would say that no coordinator has answered.
+  const noReport = undefined
+  const { why: _, ...info } = infoOf(deps, { ...pin, holders: [] }, noReport)
+  return info
+}
+
 /** Why copies are missing, as a sentence (`why`) and as a code (`cause`). */
 interface Reason {
   why?: PinInfo['why'] | undefined
   cause?: PinInfo['cause'] | undefined
 }
 
-function reasonOf(replication: Reason & Pick<Replication, 'state'>, states: readonly GroupState[]): Reason | undefined {
-  if (replication.state !== 'safe') return replication
+function reasonOf(replication: Reason & Pick<Replication, 'state'>, states: readonly GroupState[]): Reason {
+  if (replication.state !== 'safe') return { why: replication.why, cause: replication.cause }
 
   // A safe pin can still have fewer copies than wanted, for lack of members. All groups then give the same reason.
-  return states.find(({ report }) => report?.why)?.report
+  const report = states.find((state) => state.report?.why)?.report
+  return { why: report?.why, cause: report?.cause }
 }
 
 /**
@@ -68,16 +73,17 @@ function copiesOfSet(
   states: readonly GroupState[],
   reportedCopies: number,
 ): Pick<PinInfo, 'held' | 'holders'> {
-  // While an ungrouped pin is being converted to groups, its ungrouped copies still count.
+  // While an ungrouped pin is being converted to groups, its proven copies still count if their holders are online.
   const provenHolders = pin.proven ?? []
   const ungroupedHolders = provenHolders.filter((peer) => pin.holders.includes(peer) && presence.seesPeer(peer))
 
   // A group has no report if all owners of its record are offline. A local copy of it still counts.
-  const isHeldHere = ({ key, report }: GroupState): boolean => !report && holdings.get(key)?.isHeld === true
-  const isComplete = states.length > 0 && states.every((state) => holdersOf(state).length > 0 || isHeldHere(state))
+  const isUnreportedLocalCopy = ({ key, report }: GroupState): boolean => !report && holdings.get(key)?.isHeld === true
+  const isComplete =
+    states.length > 0 && states.every((state) => holdersOf(state).length > 0 || isUnreportedLocalCopy(state))
   const held = Math.max(reportedCopies, ungroupedHolders.length, isComplete ? 1 : 0)
 
-  const localHolder = states.some(isHeldHere) ? [membership.self] : []
+  const localHolder = states.some(isUnreportedLocalCopy) ? [membership.self] : []
   const holders = new Set([...ungroupedHolders, ...localHolder, ...states.flatMap(holdersOf)])
   return { held, holders: [...holders].sort() }
 }

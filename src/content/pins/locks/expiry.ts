@@ -18,6 +18,7 @@ import { isReleased, remainingMs } from './rules.ts'
 const sweepDelayLeastMs = 1_000
 /** Stored times are rounded to whole milliseconds, so a difference this small is ignored. */
 const roundingMs = 1
+const noReleases: readonly LockRelease[] = []
 
 export class LockExpiry implements Disposable {
   readonly #deps: GroupsContext
@@ -40,14 +41,11 @@ export class LockExpiry implements Disposable {
 
   /** Ends the locks that have expired or been released. Returns the milliseconds until the next lock ends. */
   async sweep({ isIdle, signal }: { isIdle: boolean; signal: AbortSignal }): Promise<number> {
-    const { locks, clock } = this.#deps
-    if (!isIdle && clock.monotonicMs() - this.#releasesClearedAtMs >= custodyTimes.sweepMs) {
-      this.#releasesClearedAtMs = clock.monotonicMs()
-      this.#releases.clear()
-    }
+    const { locks } = this.#deps
+    if (!isIdle) this.#expireCachedReleases()
 
     // End expired locks first: that needs no other machine, so it must not wait for one.
-    for (const key of [...locks.groups.keys()]) await this.#end(key, [])
+    for (const key of [...locks.groups.keys()]) await this.#end(key, noReleases)
 
     let nextMs = Number.POSITIVE_INFINITY
     for (const [key, { kept }] of [...locks.groups]) {
@@ -63,6 +61,16 @@ export class LockExpiry implements Disposable {
     return Math.max(sweepDelayLeastMs, nextMs)
   }
 
+  /** Empties the cache at intervals, so that the records of releases are read again. */
+  #expireCachedReleases(): void {
+    const { clock } = this.#deps
+    if (clock.monotonicMs() - this.#releasesClearedAtMs < custodyTimes.sweepMs) return
+
+    this.#releasesClearedAtMs = clock.monotonicMs()
+    this.#releases.clear()
+  }
+
+  /** Ends the group's locks that have expired, or that one of `releases` covers. */
   async #end(key: string, releases: readonly LockRelease[]): Promise<void> {
     const { locks, room } = this.#deps
     const reason = { kind: releases.length > 0 ? 'released' : 'expired' } as const
@@ -83,15 +91,9 @@ export class LockExpiry implements Disposable {
     const kept = group.kept.filter((lock) => remainingMs(lock, now) > 0 && !wasReleased(lock))
     if (kept.length === 0 && !isHolder) return undefined
 
-    // A lock ages from `sinceMs`, its arrival on this machine's count of elapsed time. That can be in the future if
-    // it included a clock jump that other members did not confirm, or if the count has restarted. Reset it to now.
-    const latestPossibleMs = wholeMs(passed.elapsedAtMostMs)
-    const isInFuture = ({ sinceMs }: Seen): boolean => sinceMs > latestPossibleMs + roundingMs
-    const hasNoneEnded = kept.length === group.kept.length
-    if (hasNoneEnded && !kept.some(isInFuture) && !group.seen.some(isInFuture)) return group
-
-    const clamped = <T extends Seen>(lock: T): T => (isInFuture(lock) ? { ...lock, sinceMs: latestPossibleMs } : lock)
-    return { ...group, kept: kept.map(clamped), seen: group.seen.map(clamped) }
+    const hasAnyEnded = kept.length < group.kept.length
+    const remaining = hasAnyEnded ? { ...group, kept } : group
+    return withoutFutureStarts(remaining, wholeMs(passed.elapsedAtMostMs))
   }
 
   /** Marks notices that have run their full period here as over, so that later holders do not enforce them again. */
@@ -137,4 +139,17 @@ export class LockExpiry implements Disposable {
     if (record) found.push(...valuesOf(acceptPartial(record), lockReleases, rights))
     return found
   }
+}
+
+/**
+ * A lock's period starts at `sinceMs`, which is measured in this machine's elapsed time. That start can be in the
+ * future if it included a clock jump that other members did not confirm, or if the measurement has restarted. This
+ * moves such starts back to `latestPossibleMs`. Returns the same object if there are none.
+ */
+function withoutFutureStarts(group: LockedGroup, latestPossibleMs: number): LockedGroup {
+  const isInFuture = ({ sinceMs }: Seen): boolean => sinceMs > latestPossibleMs + roundingMs
+  if (!group.kept.some(isInFuture) && !group.seen.some(isInFuture)) return group
+
+  const clamped = <T extends Seen>(lock: T): T => (isInFuture(lock) ? { ...lock, sinceMs: latestPossibleMs } : lock)
+  return { ...group, kept: group.kept.map(clamped), seen: group.seen.map(clamped) }
 }

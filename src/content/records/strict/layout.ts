@@ -12,6 +12,7 @@ import { peer } from '../encoding.ts'
 import { strictLimits } from '../limits.ts'
 import { type Group, majorityOf } from '../quorum.ts'
 
+// The constants that are built with `text`, `count`, `list`, `row` or `tuple` are shapes: they encode and check values.
 export const voterId = text('voter ID', 32)
 export const copies = count('number of copies', limits.membersMax)
 export const peerList = list('list of peers', peer, limits.membersMax)
@@ -91,6 +92,8 @@ const digits = (value: number, width: number): string => value.toString(radix).p
  */
 export function newLineage(ancestor: Layout | undefined, nowMs: number, unique: string): string {
   const recoveries = ancestor ? recoveriesOf(ancestor) + 1 : 0
+
+  // The time is counted backwards, so that an earlier one sorts higher.
   const latestMs = radix ** widths.time - 1
   const invertedMs = latestMs - Math.max(0, Math.round(nowMs))
   return digits(recoveries, widths.recoveries) + digits(invertedMs, widths.time) + unique
@@ -187,11 +190,7 @@ export function movesOf(before: Voters, after: Voters): readonly Move[] {
 function findMoves(before: Voters, after: Voters): Move[] {
   const unchanged = new Set(after.filter(({ peer, id }) => isVoter(before, peer, id)).map(({ peer }) => peer))
 
-  // A move's key in `distinct` lists its peers. To keep the key short, each peer is abbreviated to one character.
-  const allVoters = [...before, ...after]
-  const characterOf = new Map(allVoters.map(({ peer }, index) => [peer, String.fromCharCode(index + 1)]))
-  const abbreviate = (peers: readonly PeerId[]): string => peers.reduce((key, peer) => key + characterOf.get(peer), '')
-
+  const abbreviate = abbreviatorFor([...before, ...after])
   const oldRing = ringOf(viewOfVoters(before))
   const newRing = ringOf(viewOfVoters(after))
   const oldCopies = copiesOf(before)
@@ -205,6 +204,12 @@ function findMoves(before: Voters, after: Voters): Move[] {
     if (!hasSameVoters) distinct.set(abbreviate(from) + abbreviate(to), { from, to })
   }
   return [...distinct.values()]
+}
+
+/** Returns a function that turns a list of these voters into a short map key, with one character for each. */
+function abbreviatorFor(voters: Voters): (peers: readonly PeerId[]) => string {
+  const characterOf = new Map(voters.map(({ peer }, index) => [peer, String.fromCharCode(index + 1)]))
+  return (peers) => peers.reduce((key, peer) => key + characterOf.get(peer), '')
 }
 
 /** True if the available voters suffice to move every register and to choose the layout that ends the transition. */
@@ -238,10 +243,7 @@ export function strictPolicyOf(policies: readonly Policy[], key: string): Policy
   return found?.isStrict ? found : undefined
 }
 
-/**
- * The policies of the next layout, with `prefix` set to `isStrict`. Making a strict prefix non-strict removes its
- * entry. If a shorter strict prefix covers it, it gets a non-strict entry instead, as an exception.
- */
+/** The policies of the next layout, with `prefix` set to `isStrict`. */
 export function withPolicy({ policies, number }: Layout, prefix: string, isStrict: boolean): Policy[] {
   const others = policies.filter((policy) => policy.prefix !== prefix)
   const current = strictPolicyOf(policies, prefix)
@@ -252,6 +254,8 @@ export function withPolicy({ policies, number }: Layout, prefix: string, isStric
   // A prefix that is strict already keeps its `since`.
   if (isStrict) return withEntry(current?.since ?? number + 1)
 
+  // Removing the entry is enough if only that made the prefix strict. In every other case, as when `a/b` is to be an
+  // exception from a strict `a/`, the prefix gets a non-strict entry.
   const isStrictOnlyByOwnEntry = current !== undefined && !isCoveredByOthers
   return isStrictOnlyByOwnEntry ? others : withEntry(0)
 }
