@@ -50,7 +50,8 @@ const serviceCommands: CommandDoc[] = [
       const stops = stop !== false
       const { launch: launchCommand } = await autostart.need()
       const { name, file } = await autostart.remove({ stops })
-      if (stops && launchCommand && (await isTaken(context.home))) await stopPeer(context)
+      const mustStopPeerItself = stops && Boolean(launchCommand)
+      if (mustStopPeerItself && (await isTaken(context.home))) await stopPeer(context)
 
       const text = `${name} is ${stops ? 'stopped and ' : ''}removed; ${context.home.path} stays`
       await context.output.result({ name, file }, text)
@@ -99,6 +100,8 @@ const serviceCommands: CommandDoc[] = [
     async action(context) {
       const { name, stop, launch: launchCommand } = await context.autostart.needInstalled()
       await context.autostart.run(stop)
+
+      // Without a service manager, the peer must be stopped through its API.
       if (launchCommand && (await isTaken(context.home))) await stopPeer(context)
 
       await context.output.result({ name, running: false }, `${name} is stopped`)
@@ -145,9 +148,17 @@ export function sayPorts(output: Output, ports: Ports): void {
     )
 }
 
-interface Installed extends Record<'name' | 'file' | 'log' | 'home' | 'text', string> {
+interface Installed {
+  name: string
+  file: string
+  log: string
+  home: string
+  /** The service starts at boot, without a login. */
   lingers: boolean
+  /** The user is to get `lingerWarning`. */
   isSession: boolean
+  /** The outcome, as a sentence. */
+  text: string
 }
 
 export async function installService(context: Context, { starts: startsNow }: { starts: boolean }): Promise<Installed> {
@@ -157,14 +168,12 @@ export async function installService(context: Context, { starts: startsNow }: { 
 
   // If the service is not running and the home directory is locked, a peer was started by hand. The service's peer has
   // to wait until that one stops.
-  const isBesideAnother = hasManager && !(await autostart.status()).running && (await isTaken(home))
+  const waitsForManualPeer = hasManager && !(await autostart.status()).running && (await isTaken(home))
   const isNew = await home.isMissing()
 
-  const { name, file, log, starts: startsAt, versionedPath, user, ports } = await autostart.install()
-  if (isNew)
-    output.say(`created a new home directory in ${home.path}; it starts a new, empty cluster unless it joins one`)
-  output.say(`the service uses the home directory ${home.path}${user ? `, and runs as ${user}` : ''}`)
-  sayPorts(output, ports ?? {})
+  const service = await autostart.install()
+  const { name, file, log, starts: startsAt, versionedPath } = service
+  sayHomeAndPorts(context, service, { isNew })
 
   // Without a service manager, this command replaces a running peer itself.
   const launchesNow = startsNow && Boolean(launchCommand)
@@ -174,27 +183,38 @@ export async function installService(context: Context, { starts: startsNow }: { 
   const oldToken = (await home.readApi())?.token
   if (launchesNow) await startService(context)
   else if (startsNow) await autostart.start()
-  const isUp = startsNow && !isBesideAnother && (await waitForNewPeer(context, oldToken, cliTimes.serviceStartMs))
+  const isUp = startsNow && !waitsForManualPeer && (await waitForNewPeer(context, oldToken, cliTimes.serviceStartMs))
 
   if (versionedPath)
     output.say(`the service uses ${versionedPath}; run '${commands.serviceInstall()}' again if an upgrade removes that`)
 
-  const text = `${name} ${installedText({ startsNow, isBesideAnother, isUp, startsAt })}; its log: ${log}`
+  const text = `${name} ${installedText({ startsNow, waitsForManualPeer, isUp, startsAt })}; its log: ${log}`
   return { name, file, log, home: home.path, lingers: startsAt === 'boot', isSession: startsAt === 'session', text }
+}
+
+function sayHomeAndPorts(
+  { home, output }: Context,
+  { user, ports }: { user?: string | undefined; ports?: Ports | undefined },
+  { isNew }: { isNew: boolean },
+): void {
+  if (isNew)
+    output.say(`created a new home directory in ${home.path}; it starts a new, empty cluster unless it joins one`)
+  output.say(`the service uses the home directory ${home.path}${user ? `, and runs as ${user}` : ''}`)
+  sayPorts(output, ports ?? {})
 }
 
 interface InstallOutcome {
   startsNow: boolean
-  isBesideAnother: boolean
+  waitsForManualPeer: boolean
   isUp: boolean
   /** When the service starts by itself. */
   startsAt: string | undefined
 }
 
-function installedText({ startsNow, isBesideAnother, isUp, startsAt }: InstallOutcome): string {
+function installedText({ startsNow, waitsForManualPeer, isUp, startsAt }: InstallOutcome): string {
   const when = startsAt === 'boot' ? 'with this machine' : 'when you log in'
   if (!startsNow) return `is installed, and starts ${when}`
-  if (isBesideAnother) return 'is installed, and takes over as soon as you stop the peer that runs now'
+  if (waitsForManualPeer) return 'is installed, and takes over as soon as you stop the peer that runs now'
 
   const state = isUp ? 'runs' : 'is installed but does not answer yet'
   return startsAt === 'session' ? state : `${state}, and starts ${when}`

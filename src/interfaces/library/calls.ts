@@ -13,8 +13,10 @@ import type { Options } from './options.ts'
 
 type Method = (...given: unknown[]) => unknown
 type Copy = (result: unknown) => unknown
+/** Starts a prepared call, and returns the result of the peer's method. Throws if the arguments were invalid. */
+type Start = () => unknown
 /** A read of the next item from the iterator that the peer's method has returned. */
-type Read = Promise<IteratorResult<unknown>>
+type PendingRead = Promise<IteratorResult<unknown>>
 
 /** The abort reason when the caller closes or drops an iterator. It is not reported as an error. */
 const closedByCaller = new DOMException('the iterator was closed', 'AbortError')
@@ -86,10 +88,10 @@ class LibraryCall {
   }
 
   /**
-   * Validates and copies the arguments now, and returns a function that starts the work. If they are invalid, the error
-   * is thrown by that function, not by this one.
+   * Validates and copies the arguments now, before the caller can change them. An error is kept until the start, so
+   * that the caller gets it from the promise or iterator, like any other.
    */
-  prepare(operation: Operation, method: Method, given: unknown[]): () => unknown {
+  prepare(operation: Operation, method: Method, given: unknown[]): Start {
     try {
       const prepared = this.#copyArguments(operation, given)
       return () => {
@@ -123,7 +125,7 @@ class LibraryCall {
     this.#controller.signal.throwIfAborted()
   }
 
-  async answer(start: () => unknown, copy: Copy): Promise<unknown> {
+  async answer(start: Start, copy: Copy): Promise<unknown> {
     try {
       return copy(await start())
     } catch (error) {
@@ -136,19 +138,19 @@ class LibraryCall {
   }
 
   /** Runs a call that gives several results, and returns the generator that the caller reads. */
-  iterate(start: () => unknown, gives: Operation['gives'], copy: Copy): AsyncGenerator<unknown> {
-    // The first read starts the work.
-    const readNext = async (): Read => {
-      this.#iterator ??= (start() as AsyncIterable<unknown>)[Symbol.asyncIterator]()
-      return await this.#iterator.next()
-    }
-
+  iterate(start: Start, gives: Operation['gives'], copy: Copy): AsyncGenerator<unknown> {
     // A `watch` must not miss the events before the caller's first read, so it starts now. If that fails, the call is
     // released at once, and the caller gets the error when it reads.
-    const earlyRead = gives === 'watch' ? readNext() : undefined
+    const earlyRead = gives === 'watch' ? this.#readNext(start) : undefined
     earlyRead?.catch(() => this.#release())
 
-    return this.#results({ earlyRead, readNext }, gives, copy)
+    return this.#results({ start, earlyRead }, gives, copy)
+  }
+
+  /** The first read starts the work. */
+  async #readNext(start: Start): PendingRead {
+    this.#iterator ??= (start() as AsyncIterable<unknown>)[Symbol.asyncIterator]()
+    return await this.#iterator.next()
   }
 
   abort(reason: unknown): void {
@@ -161,14 +163,14 @@ class LibraryCall {
 
   /** Yields a copy of each result, and releases the call at the end. */
   async *#results(
-    { earlyRead, readNext }: { earlyRead: Read | undefined; readNext: () => Read },
+    { start, earlyRead }: { start: Start; earlyRead: PendingRead | undefined },
     gives: Operation['gives'],
     copy: Copy,
   ): AsyncGenerator<unknown> {
     const { signal } = this.#controller
 
     try {
-      let item = await (earlyRead ?? readNext())
+      let item = await (earlyRead ?? this.#readNext(start))
       while (!item.done) {
         signal.throwIfAborted()
         if (gives === 'bytes') {
@@ -178,7 +180,7 @@ class LibraryCall {
         } else {
           yield copy(item.value)
         }
-        item = await readNext()
+        item = await this.#readNext(start)
       }
       signal.throwIfAborted()
     } catch (error) {

@@ -6,6 +6,7 @@
 // its remaining blocks.
 import type { CID } from 'multiformats/cid'
 import { exchangeLimits } from './limits.ts'
+import { RunQueue } from './run-queue.ts'
 
 /** A set of the peers of one fetch, one bit per peer. A parameter named `peer` has exactly one bit set. */
 export type PeerSet = bigint
@@ -46,40 +47,6 @@ export class Run<W> {
   sampled: PeerSet = 0n
 }
 
-/** Runs in order of insertion, urgent ones first. */
-class RunQueue<W extends Locatable> {
-  readonly #urgent = new Set<Run<W>>()
-  readonly #others = new Set<Run<W>>()
-
-  add(run: Run<W>): void {
-    const runs = run.isUrgent ? this.#urgent : this.#others
-    runs.add(run)
-  }
-
-  /**
-   * Returns up to `most` wants that `accepts` accepts, and stops once their known sizes reach `mostBytes`.
-   * Runs that have been fully examined leave the queue.
-   */
-  take(most: number, accepts: (want: W) => boolean, mostBytes = Number.POSITIVE_INFINITY): W[] {
-    const taken: W[] = []
-    let bytes = 0
-
-    for (const runs of [this.#urgent, this.#others]) {
-      for (const run of runs) {
-        for (const want of run.wants) {
-          if (taken.length >= most || bytes >= mostBytes) return taken
-          if (!accepts(want)) continue
-          taken.push(want)
-          bytes += want.sizeBytes ?? 0
-        }
-        runs.delete(run)
-      }
-    }
-
-    return taken
-  }
-}
-
 /** A supplier that is asked only for blocks that it is likely to have. */
 interface Tracked<W extends Locatable> {
   /** Runs about which the supplier may have to be queried. */
@@ -95,7 +62,7 @@ interface Tracked<W extends Locatable> {
 export class SupplierLocations<W extends Locatable> {
   readonly #runs = new Set<Run<W>>()
   #needsSizes = false
-  #last = new Run<W>()
+  #lastRun = new Run<W>()
   readonly #tracked = new Map<PeerSet, Tracked<W>>()
 
   /** Whether tracked suppliers are asked only for blocks whose size they have reported. */
@@ -113,7 +80,7 @@ export class SupplierLocations<W extends Locatable> {
     return this.#tracked.get(peer)?.pending.length ?? 0
   }
 
-  /** True if a tracked supplier is likely to have a wanted block. */
+  /** True if a tracked supplier is likely to have a wanted block. Forgets the runs in which it has none left. */
   mayHaveAny(peer: PeerSet): boolean {
     const heldRuns = this.#tracked.get(peer)?.holding
     if (!heldRuns) return false
@@ -130,12 +97,12 @@ export class SupplierLocations<W extends Locatable> {
    * suppliers of the previous run, which saves a query.
    */
   nextRun(isUrgent: boolean): Run<W> {
-    const previous = this.#last
+    const previous = this.#lastRun
     if (previous.added < exchangeLimits.runBlocks) return previous
 
-    this.#last = new Run()
-    if (isUrgent && !previous.isMixed) this.#last.likely = previous.likely
-    return this.#last
+    this.#lastRun = new Run()
+    if (isUrgent && !previous.isMixed) this.#lastRun.likely = previous.likely
+    return this.#lastRun
   }
 
   add(want: W): void {
@@ -179,12 +146,8 @@ export class SupplierLocations<W extends Locatable> {
     if (!tracked || tracked.pending.length > exchangeLimits.queriesMax / 2) return []
 
     const room = exchangeLimits.queriesMax - tracked.pending.length
-    const wants = tracked.toQuery.take(room, (want) => {
-      if (!this.#needsQuery(want, peer)) return false
-      want.run.sampled |= peer
-      want.queriedAt |= peer
-      return true
-    })
+    // Each want is marked as soon as it is chosen, so that the rest of its run no longer needs a sample.
+    const wants = tracked.toQuery.take(room, (want) => this.#markIfQueryNeeded(want, peer))
 
     tracked.pending.push(...wants)
     return wants
@@ -240,13 +203,22 @@ export class SupplierLocations<W extends Locatable> {
     run.sampled = 0n
   }
 
+  #markIfQueryNeeded(want: W, peer: PeerSet): boolean {
+    if (!this.#needsQuery(want, peer)) return false
+
+    want.run.sampled |= peer
+    want.queriedAt |= peer
+    return true
+  }
+
   /** One sample per run is enough, unless the run is mixed or the supplier has to report each block's size. */
   #needsQuery(want: W, peer: PeerSet): boolean {
     const { run } = want
     const mustReportSize = this.#lacksSize(want) && hasPeer(run.likely, peer)
-    if (!run.isMixed && !mustReportSize) return needsSample(run, peer)
+    const asksAboutEachBlock = run.isMixed || mustReportSize
+    if (asksAboutEachBlock) return !hasPeer(want.queriedAt | want.missingAt, peer)
 
-    return !hasPeer(want.queriedAt, peer) && !hasPeer(want.missingAt, peer)
+    return needsSample(run, peer)
   }
 
   #lacksSize({ sizeBytes }: W): boolean {

@@ -29,22 +29,22 @@ export async function setFragmentsAside(
   { clock, overlay }: FragmentsDeps,
   onChanged: (places: Place[]) => void,
 ): Promise<void> {
-  const isDue = ({ inode }: Place): boolean => inode?.failed !== undefined && inode.handles === 0
+  const isClosedFragment = ({ inode }: Place): boolean => inode?.failed !== undefined && inode.handles === 0
 
-  for (const place of [...overlay.changed].filter(isDue)) {
-    using holds = new DisposableStack()
+  for (const place of [...overlay.changed].filter(isClosedFragment)) {
+    using heldPlaces = new DisposableStack()
 
     // Find a free name, by advancing the time in it by a second at each attempt.
     let atMs = clock.nowMs()
     let aside: Place
     do {
-      aside = await overlay.hold(fragmentPath(place.path, atMs), holds)
+      aside = await overlay.hold(fragmentPath(place.path, atMs), heldPlaces)
       atMs += 1_000
     } while (aside.inode)
 
     // A program may have opened the file meanwhile.
     const isUsedByRequest = place.holds > 0
-    if (!isDue(place) || isUsedByRequest) continue
+    if (!isClosedFragment(place) || isUsedByRequest) continue
 
     onChanged(moveFragment(overlay, place, aside))
   }
@@ -58,7 +58,8 @@ function fragmentPath(original: string, atMs: number): string {
 /** Moves the fragment at `place` to `aside`, unless it is empty. Returns the places that have changes to record. */
 function moveFragment(overlay: Overlay, place: Place, aside: Place): Place[] {
   const inode = place.inode!
-  const { content, closed, closedMtimeMs: mtimeMs = inode.mtimeMs } = inode
+  const { content, closed, closedMtimeMs = inode.mtimeMs } = inode
+
   const changed: Place[] = []
   if (content.sizeBytes > 0) {
     setInode(aside, newInode(inode, content))
@@ -70,7 +71,7 @@ function moveFragment(overlay: Overlay, place: Place, aside: Place): Place[] {
   if (hasUnsharedVersion) {
     inode.content = closed
     inode.saved = closed
-    inode.mtimeMs = mtimeMs
+    inode.mtimeMs = closedMtimeMs
     inode.failed = undefined
     inode.isTouched = false
     changed.push(place)
@@ -94,8 +95,8 @@ export async function dropRepeated(
     const completeContent = unsharedContentOf(overlay.placeAt(originalPath))
     if (!completeContent) continue
 
-    using holds = new DisposableStack()
-    const place = await overlay.hold(path, holds)
+    using heldPlaces = new DisposableStack()
+    const place = await overlay.hold(path, heldPlaces)
     const fragmentContent = place.inode?.content
     if (!fragmentContent) continue
 
@@ -112,10 +113,12 @@ export async function dropRepeated(
 
 /** The complete content that is waiting to be shared at a place, unless the folder already has these bytes. */
 function unsharedContentOf(place: Place | undefined): Content | undefined {
-  if (!place?.changes) return undefined
+  const hasUnsharedChanges = place !== undefined && place.changes > 0
+  if (!hasUnsharedChanges) return undefined
 
   const closed = place.inode?.closed
-  return closed?.stored ? undefined : closed
+  const isInFolderAlready = Boolean(closed?.stored)
+  return isInFolderAlready ? undefined : closed
 }
 
 async function startsWith(contents: ContentReader, whole: Content, part: Content): Promise<boolean> {

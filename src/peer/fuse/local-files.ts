@@ -80,14 +80,22 @@ export class LocalFiles {
       return true
     })
 
-    let remaining = parentOf(from)
-    while (remaining !== '' && this.namesIn(remaining).length === 0) {
-      rmdirSync(this.diskPathOf(remaining))
-      remaining = parentOf(remaining)
-    }
+    const survivingParent = this.#removeEmptyParents(from)
 
-    for (const path of ['', remaining, ...parents]) this.#unsynced.add(this.diskPathOf(path))
+    // The path '' is the directory of local files itself.
+    const changedDirectories = ['', survivingParent, ...parents]
+    for (const path of changedDirectories) this.#unsynced.add(this.diskPathOf(path))
     return isMoved === true
+  }
+
+  /** Returns the nearest parent that remains. */
+  #removeEmptyParents(path: string): string {
+    let parent = parentOf(path)
+    while (parent !== '' && this.namesIn(parent).length === 0) {
+      rmdirSync(this.diskPathOf(parent))
+      parent = parentOf(parent)
+    }
+    return parent
   }
 
   /** Writes a local entry, always with read permission for its owner. Durable after `sync`. */
@@ -144,20 +152,20 @@ export class LocalFiles {
 
   async #makeDirectory(path: string): Promise<void> {
     const place = this.diskPathOf(path)
-    const type = this.entryAt(path)?.type
-    if (type === 'folder') return
+    const typeBefore = this.entryAt(path)?.type
+    if (typeBefore === 'folder') return
 
     if (path !== '') await this.#makeDirectory(parentOf(path))
 
     // The mount shows a directory here, so a local file at this path is obsolete. Look again, because a concurrent
     // write may have replaced it meanwhile.
-    const hasObsoleteFile = type !== undefined && this.entryAt(path)?.type !== 'folder'
+    const hasObsoleteFile = typeBefore !== undefined && this.entryAt(path)?.type !== 'folder'
     // If it cannot be removed because it has just become a directory, that is fine. Otherwise the write fails later.
     if (hasObsoleteFile) await rm(place).catch(() => {})
 
     await mkdir(place, { mode: path === '' ? 0o700 : 0o755 }).then(
       () => this.#unsynced.add(dirname(place)),
-      (error: unknown) => (codeOf(error) === 'EEXIST' ? undefined : Promise.reject(error)),
+      ignoreExisting,
     )
   }
 
@@ -165,7 +173,8 @@ export class LocalFiles {
     const { staging, contents } = this.#deps
     const { extents, sizeBytes } = content
 
-    // An extent is a byte range of the content and its source. If one staged file has it all, link it instead.
+    // `extents` lists the byte ranges of the content, each with its source. If the first range is the whole content and
+    // its source is a staged file, link that file instead of copying it.
     const [start, end, source = ''] = extents[0] ?? []
     const coversWholeFile = start === 0 && end === sizeBytes
     if (coversWholeFile && isStaged(source)) {
@@ -192,6 +201,10 @@ export class LocalFiles {
     }
     await file.truncate(sizeBytes)
   }
+}
+
+function ignoreExisting(error: unknown): Promise<never> | undefined {
+  return codeOf(error) === 'EEXIST' ? undefined : Promise.reject(error)
 }
 
 function succeeds(operation: Promise<void>): Promise<boolean> {

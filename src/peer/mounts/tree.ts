@@ -32,17 +32,20 @@ interface View {
 
 export async function lookUp(tree: Tree, path: string): ReturnType<PeerCalls['lookup']> {
   const { nodes, state, isFrozen } = tree
-  // The root and the virtual directory are in no listing, so they get a made-up entry.
+  // The root and the virtual directory (`.versions`) are in no listing, so they get a made-up entry, unless the folder
+  // has a real one of that name.
   const isVirtual = mayBeUnlisted(path) && !(await nodes.shownAt(state.top, [path]))
   if (isVirtual) {
     const isRoot = path === ''
-    const entry = directoryEntry(state.top?.latestMs, isFrozen || !isRoot)
+    const isReadOnly = isFrozen || !isRoot
+    const entry = directoryEntry(state.top?.latestMs, { isFrozen: isReadOnly })
     return { entries: [[path, entry]], isAll: false }
   }
 
   const view = await viewOf(tree, parentOf(path))
   if (view.find) return { entries: await view.find(nameOf(path)), isAll: false }
 
+  // A small directory is returned whole, which `isAll` tells the mount.
   return { entries: (await Array.fromAsync(view.pages())).flat(), isAll: true }
 }
 
@@ -87,10 +90,10 @@ function fixedView(entries: NamedEntry[]): View {
   return { pages: () => [entries] }
 }
 
-async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, names: string[]): Promise<View> {
-  const directory = names.length === 0 ? top : (await nodes.shownAt(top, names))?.below
+async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, pathNames: string[]): Promise<View> {
+  const directory = pathNames.length === 0 ? top : (await nodes.shownAt(top, pathNames))?.below
   const entriesOf = (all: Shown[]): NamedEntry[] =>
-    all.filter((shown) => !isMarkerIn(names, shown)).map((shown) => [shown.name, entryOf(shown, isFrozen)])
+    all.filter((shown) => !isMarkerIn(pathNames, shown)).map((shown) => [shown.name, entryOf(shown, isFrozen)])
   const find: View['find'] = async (name) => {
     const found = await nodes.shownAtAll(directory, [name])
     return entriesOf([...found.values()])
@@ -101,14 +104,20 @@ async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, 
     // other.
     const conflictRows: NamedRow[] = []
     for await (const rows of nodes.groups(directory?.names)) {
-      conflictRows.push(...rows.filter((row) => isEntangled(...row)))
-      yield entriesOf(shownIn(rows.filter((row) => !isEntangled(...row))))
+      conflictRows.push(...rows.filter(mayAffectOthers))
+      const ordinaryRows = rows.filter((row) => !mayAffectOthers(row))
+      yield entriesOf(shownIn(ordinaryRows))
     }
     yield entriesOf(shownIn(conflictRows.sort(([a], [b]) => compareTexts(a, b))))
   }
 
   const needsFind = await isLarge(nodes, directory)
   return { pages, find: needsFind ? find : undefined }
+}
+
+/** True if the row has conflict copies, or has a name that a conflict copy could get. */
+function mayAffectOthers([name, row]: NamedRow): boolean {
+  return isEntangled(name, row)
 }
 
 /** Shows a path's history as a directory: a file per version, and a subdirectory per past or present child. */
@@ -151,6 +160,7 @@ function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
   )
 
   return Array.from(versions, ([versionName, version]) => {
+    // Describe the version as if it were the only current one of its name.
     const shown = { name, row: name, item: version.item, entries: [version], below: undefined, isCopy: false }
     return [versionName, entryOf(shown, true)]
   })
@@ -185,7 +195,7 @@ async function isLarge(nodes: Nodes, directory: Directory | undefined): Promise<
   return directory !== undefined && (await nodes.count(directory.names)) > mountLimits.pageEntries
 }
 
-function directoryEntry(changedMs = 0, isFrozen = true): Entry {
+function directoryEntry(changedMs = 0, { isFrozen = true } = {}): Entry {
   return { type: 'folder', mode: 0o755, mtimeMs: changedMs, changedMs, tag: '', isFrozen: isFrozen || undefined }
 }
 

@@ -24,13 +24,17 @@ export async function pinForPublishing(deps: PublicPinDeps, ref: string, options
   const { folders } = deps.needOnline()
   const { resolved, isInPlainFolderOrPin } = await resolveOrigin(deps, ref, options)
 
+  // A folder that was made private can leave unencrypted blocks behind, which must not be published either.
+  const isInPrivateFolder = (cid: CID): boolean => {
+    // A plain folder or a pin may rightly have the same file as a private folder.
+    if (isInPlainFolderOrPin) return false
+    // A CID that implies its bytes has nothing more to reveal.
+    if (impliedBytes(cid)) return false
+    return Boolean(folders?.privateWith(cid))
+  }
+
   const requirePublic = (cid: CID): CID => {
-    // An unencrypted block may be left over from before its folder was made private, so look in the private folders
-    // too. That is unnecessary if the REF leads through a plain folder or a pin, which may have the same file, or if
-    // the CID itself reveals the bytes.
-    const isKnownPublic = isInPlainFolderOrPin || impliedBytes(cid)
-    const isInPrivateFolder = !isKnownPublic && folders?.privateWith(cid)
-    if (isPrivateBlock(cid) || isInPrivateFolder) throw privateContent(`${cid}`)
+    if (isInPrivateFolder(cid) || isPrivateBlock(cid)) throw privateContent(`${cid}`)
     return cid
   }
 
@@ -54,7 +58,7 @@ async function resolveOrigin(
   ref: string,
   { signal }: LongOptions,
 ): Promise<{ resolved: Resolved; isInPlainFolderOrPin: boolean }> {
-  // Wrap the folder resolver, to learn whether the REF resolves through a folder.
+  // `restrict` lets a caller replace the resolvers. This one restricts nothing, and only notes which folder was found.
   let folderRoot: CID | undefined
   const recordingFolderRoot = (resolvers: NameResolvers): NameResolvers => ({
     ...resolvers,

@@ -29,18 +29,21 @@ const calmMs = 30_000
 /** The number of fault-free waits of `calmMs` after which a remaining finding counts as permanent. */
 const calmRoundsMax = 8
 const roomyBytes = 100e9
+/** The phases of user work under faults, and the chance that a machine is asked after each. */
+const faultyPhases = 2
+const askingChance = 0.4
 
 export class ClaimsRun {
   readonly #world: World
-  readonly #claims: ClaimsWorkload
+  readonly #workload: ClaimsWorkload
   readonly #runUserSteps: (steps: number) => Promise<void>
   #hasLostDisk = false
   /** True if the friend stopped providing space while it stored a private folder. */
-  #hasLapsed = false
+  #hasOffSiteCopyEnded = false
 
-  constructor(world: World, claims: ClaimsWorkload, work: (steps: number) => Promise<void>) {
+  constructor(world: World, workload: ClaimsWorkload, work: (steps: number) => Promise<void>) {
     this.#world = world
-    this.#claims = claims
+    this.#workload = workload
     this.#runUserSteps = work
 
     // List every checker and every pair of features in the report, even if it gets no cases.
@@ -56,43 +59,45 @@ export class ClaimsRun {
 
   async live(steps: number): Promise<void> {
     const { random, cluster, faults } = this.#world
-    const { features } = this.#claims
-    const stepsPerPhase = Math.ceil(steps / 3)
+    const { features } = this.#workload
+    const stepsPerPhase = Math.ceil(steps / (1 + faultyPhases))
 
+    // The first phase has no faults.
     if (features.disks === 'several disks') {
       for (const peer of cluster.peers) await this.#runUntilDone(addDisks(this.#world, peer))
     }
     await this.#runUserSteps(stepsPerPhase)
-    if (features.second) await addSecondLaptop(this.#world, this.#claims)
+    if (features.second) await addSecondLaptop(this.#world, this.#workload)
 
     await this.#injectFaults()
-    for (let part = 0; part < 2; part++) {
+    for (let phase = 0; phase < faultyPhases; phase++) {
       await this.#runUserSteps(stepsPerPhase)
-      if (features.ending === 'single survivor') continue
 
-      const asksNow = random.unit() < 0.4
+      const asksNow = features.ending !== 'single survivor' && random.unit() < askingChance
       if (!asksNow) continue
+
       const isTested = await this.#askAndTestClaim(pick(random, [0, 2_000, 20_000]))
       if (isTested) return
     }
 
+    // No claim was tested, so end the faults and let the household recover.
     cluster.fabric.unplugged.clear()
     faults.heal()
-    await cluster.time.run(600_000, () => faults.areAllUp && this.#claims.isIdle)
+    await cluster.time.run(600_000, () => faults.areAllUp && this.#workload.isIdle)
 
     // Write a file, since machines give no assurances about an empty folder.
-    await this.#runUntilDone(this.#claims.edit(this.#claims.laptop))
+    await this.#runUntilDone(this.#workload.edit(this.#workload.laptop))
     const isResolved = await this.#followAdvice()
     await this.#checkSnapshots()
     if (!isResolved || this.#world.judged.findings.length > 0) return
 
-    const isTested = features.ending === 'single survivor' && (await testSurvivor(this.#world, this.#claims))
+    const isTested = features.ending === 'single survivor' && (await testSurvivor(this.#world, this.#workload))
     if (!isTested) await this.#askAndTestClaim(0)
   }
 
   /** Checks that snapshots keep their files. Skipped after the loss of a disk, which may have had the only copy. */
   async #checkSnapshots(): Promise<void> {
-    const { laptop, snapshots, incomplete } = this.#claims
+    const { laptop, snapshots, incomplete } = this.#workload
     if (this.#hasLostDisk || snapshots.size === 0) return
 
     const listing = programOf(laptop).peer.folders.snapshots(folder.name)
@@ -107,19 +112,19 @@ export class ClaimsRun {
 
   async #injectFaults(): Promise<void> {
     const { cluster, random } = this.#world
-    const { features, friend, laptop } = this.#claims
+    const { features, friend, laptop } = this.#workload
 
     if (features.friend === 'friend away') this.#cutOff(friend)
     if (random.unit() < 0.3) this.#cutOff(laptop)
 
     if (features.friend === 'friend quits') {
-      this.#hasLapsed = features.secrecy === 'private'
+      this.#hasOffSiteCopyEnded = features.secrecy === 'private'
       this.#setCapacity(friend, 0)
     }
     if (features.sleepers) this.#sleepBriefly(laptop)
 
     // Choose a machine to lose an added disk. Exclude the second laptop, which has none.
-    const running = cluster.running().filter((peer) => peer !== this.#claims.second?.peer)
+    const running = cluster.running().filter((peer) => peer !== this.#workload.second?.peer)
     if (features.disks !== 'several disks' || running.length === 0) return
 
     this.#hasLostDisk = true
@@ -149,10 +154,10 @@ export class ClaimsRun {
   async #askAndTestClaim(afterMs: number): Promise<boolean> {
     const { cluster, random, users } = this.#world
     await cluster.time.run(afterMs)
-    await cluster.time.run(60_000, () => this.#claims.isIdle)
+    await cluster.time.run(60_000, () => this.#workload.isIdle)
 
     const candidates = users.awake().filter((peer) => programOf(peer).folderOf(folder))
-    if (candidates.length === 0 || !this.#claims.isIdle) return false
+    if (candidates.length === 0 || !this.#workload.isIdle) return false
 
     const peer = pick(random, candidates)
     // Try every kind of claim, starting with a random one.
@@ -160,13 +165,13 @@ export class ClaimsRun {
     const kinds = [...claimKinds.slice(first), ...claimKinds.slice(0, first)]
     for (const kind of kinds) {
       if (!users.awake().includes(peer)) continue
-      const isAssured = await this.#runUntilDone(isClaimed(this.#claims, peer, kind))
+      const isAssured = await this.#runUntilDone(isClaimed(this.#workload, peer, kind))
       if (!isAssured) continue
 
       const isStillRunning = Boolean(peer.run?.program)
       if (!isStillRunning) return false
 
-      await testClaim(this.#world, this.#claims, peer, kind)
+      await testClaim(this.#world, this.#workload, peer, kind)
       return true
     }
     return false
@@ -176,11 +181,11 @@ export class ClaimsRun {
   async #followAdvice(): Promise<boolean> {
     const { cluster, judged } = this.#world
     const roundsByCause = new Map<string, number>()
-    const { laptop } = this.#claims
+    const { laptop } = this.#workload
 
     for (;;) {
       await cluster.time.run(calmMs)
-      this.#claims.observe(cluster.running())
+      this.#workload.observe(cluster.running())
       const { findings = [], problems = [] } = (await this.#runUntilDone(programOf(laptop).peer.status()))!
       if (findings.some(({ cause }) => cause === 'offSiteEnded')) this.#checkLapseIsProblem(problems)
 
@@ -215,9 +220,9 @@ export class ClaimsRun {
    * is lean or partial. In such a folder, an edit destroys the previous content if it has not been replicated yet.
    */
   #judgePermanentFinding({ loss, message, mend: advice }: FindingInfo): void {
-    const { use } = this.#claims.features
+    const { use } = this.#workload.features
     const mayLose = this.#hasLostDisk || use === 'lean' || use === 'partial'
-    // `loss` says what else would have to fail for the data to be lost.
+    // `loss` names the further failure that would destroy the data, so 'none' means that it is gone.
     const isLostAlready = loss === 'none'
     if (mayLose && isLostAlready) return
 
@@ -225,19 +230,19 @@ export class ClaimsRun {
   }
 
   async #follow({ remedy }: FindingInfo): Promise<void> {
-    const claims = this.#claims
-    if (remedy?.action === 'makePrivate') await this.#runUntilDone(claims.convert())
-    if (remedy?.action === 'printKit') await this.#runUntilDone(claims.print('kit'))
-    if (remedy?.action === 'giveSpace' && claims.friend.capacity < roomyBytes)
-      this.#setCapacity(claims.friend, roomyBytes)
-    if (remedy?.action === 'keepWhole' && claims.machines.get(claims.laptop.name).role !== 'bare')
-      await this.#runUntilDone(programOf(claims.laptop).configure(folder, 'whole').catch(mayFailUnderFaults))
+    const workload = this.#workload
+    if (remedy?.action === 'makePrivate') await this.#runUntilDone(workload.convert())
+    if (remedy?.action === 'printKit') await this.#runUntilDone(workload.print('kit'))
+    if (remedy?.action === 'giveSpace' && workload.friend.capacity < roomyBytes)
+      this.#setCapacity(workload.friend, roomyBytes)
+    if (remedy?.action === 'keepWhole' && workload.machines.get(workload.laptop.name).role !== 'bare')
+      await this.#runUntilDone(programOf(workload.laptop).configure(folder, 'whole').catch(mayFailUnderFaults))
   }
 
   /** Called once `status` has no findings. Checks that its problems and the risk report fall silent too. */
   async #checkQuiet(): Promise<void> {
     const { cluster, judged } = this.#world
-    const { laptop, friend } = this.#claims
+    const { laptop, friend } = this.#workload
     const isExpected = (problem: string): boolean => this.#hasLostDisk && (problem === 'disk' || problem === 'rot')
     let alarms: string[] = []
 
@@ -247,6 +252,7 @@ export class ClaimsRun {
       const { findings } = (await this.#runUntilDone(peer.overview.risk(undefined, { zone: laptop.machine.zone })))!
 
       const unexpected = problems.filter(({ kind }) => !isExpected(kind))
+      // The severity 'access' means that no data would be lost.
       const risks = findings.filter(({ severity }) => severity !== 'access')
       alarms = [
         ...unexpected.map(({ message }) => message),
@@ -258,7 +264,11 @@ export class ClaimsRun {
 
     // If the friend has quit, alarms are expected. If it stored a private folder, a finding should have remained too.
     if (friend.capacity === 0) {
-      judged.check(checkers.lapse, !this.#hasLapsed, 'the friend offers no space, but status reports no finding')
+      judged.check(
+        checkers.lapse,
+        !this.#hasOffSiteCopyEnded,
+        'the friend offers no space, but status reports no finding',
+      )
     } else {
       judged.check(checkers.quiet, alarms.length === 0, alarms.join('; '))
     }

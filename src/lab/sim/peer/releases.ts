@@ -2,56 +2,44 @@
 // removes it. No release may expose the only copy of a needed block. If the reason for a release is `proven` (other
 // holders have proven their copies) or `ended` (the pin was removed), that reason must be true at that time.
 import type { CID } from 'multiformats/cid'
-import { readManifest } from '../../../content/pins/groups/manifest.ts'
-import { groupPrefix } from '../../../content/pins/pin.ts'
-import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
-import type { Guard, Reason } from '../../../core/roots.ts'
+import { codecs, keyOfBlock } from '../../../core/block.ts'
+import type { Guard } from '../../../core/roots.ts'
 import { includes } from '../../../folders/map/join.ts'
 import type { State } from '../../../folders/map/types.ts'
-import { vaultPrefix } from '../../../peer/home/tables.ts'
 import { seconds } from '../history.ts'
 import type { Pinned } from '../pool/workload.ts'
 import { Dags } from './dags.ts'
 import { type Peer, programOf } from './program.ts'
+import { ProvenReleases } from './proven-releases.ts'
 import type { World } from './world.ts'
 
-type Proven = Reason & { kind: 'proven' }
 type OnlyCopy = { cid: CID; releaseText: string }
-
-/** `peer` releases the root `name`, because the `provenHolders` have proven their copies. */
-interface ProvenRelease {
-  peer: Peer
-  name: string
-  root: CID
-  provenHolders: Peer[]
-  /** Describes the release, as the start of a finding. */
-  releaseText: string
-}
 
 const checkers = {
   needed: 'no release gives up the only copy of what is needed',
-  proven: 'what is released as proven is on another disk',
   ended: 'what is released as ended was removed',
 }
 
+/** True if the pin was removed, was made with an expiry time, or has a request that is not known to have succeeded. */
 const mayHaveEnded = ({ requests, removals }: Pinned): boolean =>
   removals.length > 0 || requests.some(({ expires, isDone }) => expires || !isDone)
 
-/** `#checkProven` throws only if the group's manifest is lost, and then it cannot check anything. */
+/** Without the group's manifest, a `proven` release cannot be checked. */
 function ignoreLostManifest(): void {}
 
 /** True while a folder's new root is visible, and the folder still has the old state. */
 function isInTransaction(peer: Peer): boolean {
   const folders = programOf(peer).online.folders?.plain.all() ?? []
-  return folders.some(({ state }) => {
-    const storedRoot = state.roots.state
-    return storedRoot ? !storedRoot.equals(state.cid) : false
+  return folders.some(({ state: shared }) => {
+    const storedCid = shared.roots.state
+    return storedCid ? !storedCid.equals(shared.cid) : false
   })
 }
 
 export class ReleaseWatch {
   readonly #world: World
   readonly #dags: Dags
+  readonly #provenReleases: ProvenReleases
   /** By machine and block key, the blocks that only this machine had, each with the last release that covered it. */
   readonly #onlyCopies = new Map<Peer, Map<string, OnlyCopy>>()
   /** By ID, the state of each plain folder as it was last seen on each machine. */
@@ -65,6 +53,7 @@ export class ReleaseWatch {
   constructor(world: World) {
     this.#world = world
     this.#dags = world.pool?.dags ?? Dags.onDisks(world.cluster.peers)
+    this.#provenReleases = new ProvenReleases(world, this.#dags)
   }
 
   /** Returns a store guard that observes the releases during one run of a machine's program. */
@@ -82,7 +71,7 @@ export class ReleaseWatch {
       const isPin = typeof name !== 'string'
       if (reason.kind === 'ended' && isPin) this.#checkEnded(root, releaseText)
       if (reason.kind === 'proven')
-        void this.#checkProven(peer, `${name}`, reason, releaseText).catch(ignoreLostManifest)
+        void this.#provenReleases.check(peer, `${name}`, reason, releaseText).catch(ignoreLostManifest)
 
       // A guard can return a promise to delay or refuse the release. This one only observes.
       return undefined
@@ -154,23 +143,19 @@ export class ReleaseWatch {
     }
   }
 
-  /**
-   * Whether a block is exempt from the check. It is if another machine stores it, or if it was added on a machine that
-   * has been lean and may have it as a file. It is also exempt once any copy has been lost, since an audit may have
-   * missed that loss.
-   */
+  /** Whether a block is exempt from the check for only copies. */
   #isExcused(peer: Peer, cid: CID): boolean {
     const { cluster, pool } = this.#world
     const isElsewhere = cluster.peers.some((other) => other !== peer && other.disk.blocks.holds(cid))
-    if (isElsewhere || this.#hasLostCopy(cid)) return true
+    if (isElsewhere) return true
 
+    // Once any copy has been lost, an audit may have missed that loss.
+    const lostCopies = this.#world.ledger.count(cid)
+    if (lostCopies > 0) return true
+
+    // A *lean* machine keeps content as the user's files instead of as blocks, so it may still have what it added.
     const machines = cluster.peers.flatMap(({ name }) => pool?.machines.get(name) ?? [])
     return machines.some(({ wasLean, added }) => wasLean && added.has(keyOfBlock(cid)))
-  }
-
-  /** True if any copy of the block has been lost since the run began. */
-  #hasLostCopy(cid: CID): boolean {
-    return this.#world.ledger.count(cid) > 0
   }
 
   /** The keys of the blocks that garbage collection would keep. */
@@ -210,51 +195,5 @@ export class ReleaseWatch {
 
   #keysBelow(roots: readonly CID[]): string[] {
     return this.#dags.blocksOf(...roots).map(keyOfBlock)
-  }
-
-  /** Checks that a release as `proven` does not give up the last copy of a block. */
-  #checkProven(peer: Peer, name: string, { root, provers }: Proven, releaseText: string): Promise<void> {
-    const provenHolders = this.#world.cluster.peers.filter((other) => provers.includes(other.peer))
-    const provenRelease = { peer, name, root, provenHolders, releaseText }
-    if (name.startsWith(vaultPrefix)) return this.#checkProvenInStores(provenRelease)
-    return this.#checkProvenOnDisks(provenRelease)
-  }
-
-  /** Readers store the blocks of a private folder under other CIDs, so this asks their stores instead of the disks. */
-  async #checkProvenInStores({ peer, root, provenHolders, releaseText }: ProvenRelease): Promise<void> {
-    const { judged, faults } = this.#world
-    const { live } = await readManifest(programOf(peer).components.sealed.store, root)
-
-    const isUnreliable = (prover: Peer): boolean =>
-      !prover.run?.program || faults.wiped.has(prover.name) || programOf(prover).store.hasLosses
-    if (provenHolders.some(isUnreliable)) return
-
-    const isBacked = (cid: CID): boolean =>
-      provenHolders.some((prover) => programOf(prover).components.sealed.store.has(cid))
-    const unbackedBlock = live.find(({ cid }) => !isBacked(cid))
-    const sentence = `${releaseText}, but none of the proven holders has ${unbackedBlock?.cid}`
-    judged.check(checkers.proven, !unbackedBlock, sentence)
-  }
-
-  async #checkProvenOnDisks({ peer, name, root, provenHolders, releaseText }: ProvenRelease): Promise<void> {
-    const { cluster, ledger, judged } = this.#world
-    const get = async (cid: CID): Promise<Block> => {
-      const holder = cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!
-      return Block.known(cid, holder.disk.blocks.read(cid)!)
-    }
-    const manifest = name.includes(groupPrefix) ? await readManifest({ get }, root) : undefined
-
-    // Find the machines whose copies remain after the release. That includes this one if it releases only the
-    // `manifest/` root that it had as the group's creator, and is also a proven holder.
-    const keepsOwnCopy = name.startsWith('manifest/') && provenHolders.includes(peer)
-    const staying = cluster.peers.filter((other) => other !== peer || keepsOwnCopy)
-    const isLast = (cid: CID): boolean =>
-      peer.disk.blocks.holds(cid) && !this.#hasLostCopy(cid) && !staying.some(({ disk }) => disk.blocks.holds(cid))
-
-    ledger.update()
-    const released = manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)
-    const unbackedBlock = released.find(isLast)
-    const sentence = () => `${releaseText} with the only copy of ${this.#dags.nameOf(unbackedBlock!)}`
-    judged.check(checkers.proven, !unbackedBlock, sentence)
   }
 }

@@ -6,10 +6,8 @@
 // elsewhere with no member in reach counts as *isolation* instead.
 //
 // A *sleeper* is a machine that is expected to be off at times, such as a laptop. Its presence is `sometimes`.
-import { gapBetween } from '../../../base/sleep.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
 import {
   type Absence,
   type AbsenceSettings,
@@ -22,6 +20,12 @@ import {
   withRouters,
 } from './absence.ts'
 import { problemLimits, soon } from './limits.ts'
+import { Wakefulness } from './wakefulness.ts'
+
+interface ObservedMember extends Pick<Member, 'peer' | 'liveness' | 'presence' | 'addresses'> {
+  /** The member has proven on its current connection that it holds the cluster's secret. */
+  isProven: boolean
+}
 
 export interface Observation {
   monotonicMs: number
@@ -32,10 +36,11 @@ export interface Observation {
    */
   dueMs: number
   settings: AbsenceSettings
-  others: readonly (Pick<Member, 'peer' | 'liveness' | 'presence' | 'addresses'> & { isProven: boolean })[]
+  others: readonly ObservedMember[]
   networks: readonly string[]
 }
 
+/** What an `AbsenceTracker` starts from, and returns as its `state`. */
 export interface LookoutState {
   absences: readonly (Absence & { peer: PeerId })[]
   isolatedMs: number
@@ -55,18 +60,19 @@ interface Vantage {
   /** This machine has been awake for long enough to believe that a member is alive without a proof. */
   trustsLiveness: boolean
   /** The members that are known to be online. */
-  here: Observation['others']
+  here: readonly ObservedMember[]
   /** This machine is always on, or is in its usual network. */
   isHome: boolean
   /** This machine should be able to reach any member that is running. */
   isWitness: boolean
 }
 
-/** Lower bounds for two delays that follow the alert settings, which may be very short. */
+/** A lower bound, since the delay follows the alert settings, which may be very short. */
 const settleMsMin = 1_000
-const toleratedLatenessMsMin = 2_000
 
-function sightOf(member: Observation['others'][number], settings: AbsenceSettings, vantage: Vantage): Sight {
+const isSleeper = ({ presence }: Pick<Member, 'presence'>): boolean => presence === 'sometimes'
+
+function sightOf(member: ObservedMember, settings: AbsenceSettings, vantage: Vantage): Sight {
   if (vantage.here.includes(member)) return 'here'
 
   const isSettled = vantage.awakeMs >= settleMsFor(member, settings)
@@ -91,10 +97,8 @@ export class AbsenceTracker {
   /** What the last observation said about each member. */
   #sights = new Map<PeerId, Sight>()
   #wasIsolated = false
-  #hasSlept = false
   #lastObservation: Observation | undefined
-  /** Monotonic time of the first observation after the start or the last sleep. */
-  #awakeAtMs = 0
+  readonly #wakefulness = new Wakefulness()
 
   constructor({ absences, isolatedMs, networks }: LookoutState) {
     this.#absences = new Map(absences.map(({ peer, ...absence }) => [peer, absence]))
@@ -125,8 +129,11 @@ export class AbsenceTracker {
 
   /** Records an observation, and returns how long this machine has been running since the previous one. */
   observe(observation: Observation): number {
-    const passedMs = this.#advanceTime(observation)
-    const awakeMs = observation.monotonicMs - this.#awakeAtMs
+    const last = this.#lastObservation
+    this.#lastObservation = observation
+
+    const passedMs = this.#wakefulness.advance(last, observation)
+    const awakeMs = observation.monotonicMs - this.#wakefulness.awakeAtMs
     const trustsLiveness = awakeMs >= problemLimits.assumedAliveMs
 
     const here = observation.others.filter(
@@ -135,9 +142,10 @@ export class AbsenceTracker {
     this.#noteNetworks(observation, here)
 
     const isHome = observation.settings.presence === 'always' || isInNetworks(this.#networks, observation.networks)
-    const isWitness = isHome || here.some(({ presence }) => presence !== 'sometimes')
+    const isWitness = isHome || !here.every(isSleeper)
     const vantage = { passedMs, awakeMs, trustsLiveness, here, isHome, isWitness }
 
+    // This replaces `#sights`, so it must follow `#noteNetworks`, which needs those of the previous observation.
     this.#countAbsences(observation, vantage)
     this.#countIsolation(observation, vantage)
     return passedMs
@@ -180,7 +188,7 @@ export class AbsenceTracker {
 
     // A member that was here at the previous observation counts as seen until now. That does not hold right after a
     // sleep, when a dead connection still looks open.
-    const hasJustWoken = this.#hasSlept && !trustsLiveness
+    const hasJustWoken = this.#wakefulness.hasSlept && !trustsLiveness
     return !hasJustWoken
   }
 
@@ -197,15 +205,15 @@ export class AbsenceTracker {
 
     // Besides isolation, three situations explain why members are unreachable: this machine has just woken up in
     // another network, it is a sleeper with nobody in reach, or it misses a member from a place where it cannot judge.
-    const hasWokenElsewhere = this.#hasSlept && !trustsLiveness && !isHome
+    const hasWokenElsewhere = this.#wakefulness.hasSlept && !trustsLiveness && !isHome
     const isLoneSleeper = isAlone && settings.presence === 'sometimes'
-    const isNonSleeperDead = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
+    const isNonSleeperDead = others.some((member) => member.liveness === 'dead' && !isSleeper(member))
     this.isOffline = isIsolated || hasWokenElsewhere || isLoneSleeper || (!isWitness && isNonSleeperDead)
   }
 
   /** True while the absence of a machine that should be on is being counted. */
   get isWatching(): boolean {
-    return this.#notYetOverdue().some(({ presence }) => presence !== 'sometimes')
+    return !this.#notYetOverdue().every(isSleeper)
   }
 
   /** The time from the last observation until the next one is needed, if no event comes first. */
@@ -213,7 +221,7 @@ export class AbsenceTracker {
     if (!this.#lastObservation) return Number.POSITIVE_INFINITY
 
     const { monotonicMs, settings, others } = this.#lastObservation
-    const awakeMs = monotonicMs - this.#awakeAtMs
+    const awakeMs = monotonicMs - this.#wakefulness.awakeAtMs
 
     // Observe again when this machine has been awake long enough to judge a member, or when an absence becomes overdue.
     const thresholdsMs = others.map((member) => settleMsFor(member, settings))
@@ -240,38 +248,14 @@ export class AbsenceTracker {
   }
 
   /**
-   * Returns the running time since the last observation, and detects a sleep in between: either the wall clock has
-   * jumped ahead of the monotonic one, or the observation is much later than it was due.
-   */
-  #advanceTime(observation: Observation): number {
-    const { monotonicMs, dueMs, settings } = observation
-    const last = this.#lastObservation
-    this.#lastObservation = observation
-
-    // A sleep must be noticed before it could cause an alert, so a short `alerts.after` lowers the threshold.
-    const sleepThresholdMs = Math.min(times.sleptMs, settings['alerts.after'] / 2)
-    const toleratedLatenessMs = Math.max(toleratedLatenessMsMin, sleepThresholdMs)
-
-    const { jumpMs, lateMs } = gapBetween(last, observation, dueMs)
-    const isLate = settings.presence !== 'always' && lateMs > toleratedLatenessMs
-    const hasJumped = jumpMs >= times.sleptMs
-    const hasGap = isLate || hasJumped
-
-    if (last && hasGap) this.#hasSlept = true
-    if (!last || hasGap) this.#awakeAtMs = monotonicMs
-
-    return last && !isLate ? monotonicMs - last.monotonicMs : 0
-  }
-
-  /**
    * Remembers the networks from which other members are reached. Only a newly connected member can establish a
    * different network: an older connection may be a stale one from the previous network.
    */
-  #noteNetworks({ networks, others }: Observation, here: Observation['others']): void {
-    const hasNonSleeper = others.some(({ presence }) => presence !== 'sometimes')
+  #noteNetworks({ networks, others }: Observation, here: readonly ObservedMember[]): void {
+    const hasOnlySleepers = others.every(isSleeper)
     // An anchor is a connected member that shows where home is. Sleepers may travel too, so they are anchors only if
     // all other members are sleepers.
-    const anchors = here.filter(({ presence, isProven }) => isProven && (!hasNonSleeper || presence !== 'sometimes'))
+    const anchors = here.filter((member) => member.isProven && (hasOnlySleepers || !isSleeper(member)))
     const shared = sharedNetworks(networks, anchors[0]?.addresses ?? [])
     const hasNewAnchor = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')
 

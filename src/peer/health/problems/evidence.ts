@@ -45,9 +45,10 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
   const settings = deps.config()
   const disks = await diskEvidence(deps)
 
-  // `member` is unset unless this machine is online and a member of a cluster.
-  const member = online?.components.members.standing === 'member' ? online : undefined
-  const pins = member?.components.pins
+  // The fields that are computed from `online` or `asMember` are left undefined without them.
+  const isMember = online?.components.members.standing === 'member'
+  const asMember = isMember ? online : undefined
+  const pins = asMember?.components.pins
   const openFolders = online?.folders?.all() ?? []
   const outdatedFor = online ? outdatedMembers(online) : () => []
 
@@ -56,7 +57,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     self: online?.components.members.self,
     mayForget: online && may(online.components.ledger, online.components.members.self, 'forgetMachine'),
     exclusion: online && exclusionOf(online),
-    voting: member?.components.records.votes.status(),
+    voting: asMember?.components.records.votes.status(),
     folders: await Promise.all(
       openFolders.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
     ),
@@ -65,7 +66,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     orphans: online && orphansHere(online.components),
     disks,
     mounts: mountEvidence(deps.mounts(), online),
-    kits: member && kitProblems(member),
+    kits: asMember && kitProblems(asMember),
     failedDisks: store.disks.lastStatuses().filter(({ state }) => state !== 'ok'),
     capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },
     certificate: await certificateCheck(settings, clock.nowMs()),
@@ -102,7 +103,8 @@ export function exclusionOf({ components, host }: Online): Trouble | undefined {
   // Members learn from each other who has missed a new secret. A hub can only infer it from refused connections.
   const refusal = members.standing === 'none' ? outdatedSecret(host.status().refusing) : undefined
   const trouble = missingAdmission(components) ?? members.trouble ?? refusal
-  if (trouble || members.standing !== 'forgotten') return trouble
+  if (trouble) return trouble
+  if (members.standing !== 'forgotten') return undefined
 
   const { what, mend } = members.forgetting()
   return { what: `${what}, so no other machine keeps copies for it`, mend }
@@ -149,11 +151,13 @@ async function measure(folder: OpenFolder, { clock, signal }: Abortable & { cloc
       shortage: shortage && { what: shortage.why, mend: shortage.mend },
     })
   }
-  const reading = (signal: AbortSignal): Promise<void> => abortable(read(signal), signal)
 
-  // If this fails, the last measurement is used instead.
-  await withDeadline(clock, problemLimits.measureMs, 'measuring', reading, { signal }).catch(() =>
-    signal?.throwIfAborted(),
+  // `abortable` ends the wait at the deadline even if the read hangs. A read that finishes later still stores its
+  // result.
+  const readUntilAborted = (signal: AbortSignal): Promise<void> => abortable(read(signal), signal)
+  const ignoreUnlessAborted = (): void => signal?.throwIfAborted()
+  await withDeadline(clock, problemLimits.measureMs, 'measuring', readUntilAborted, { signal }).catch(
+    ignoreUnlessAborted,
   )
 
   return lastMeasured.get(folder) ?? { massChanges: [] }

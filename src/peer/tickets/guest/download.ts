@@ -12,18 +12,20 @@ import { resolvePath } from '../../../content/files/read/resolve.ts'
 import type { Attributes } from '../../../content/files/system/disk.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { BlockStore, Channel, Lease } from '../../../core/ports.ts'
+import type { BlockStore, Lease } from '../../../core/ports.ts'
 import { sessionWith } from '../../../network/exchange/one-supplier.ts'
 import { NodeError } from '../../home/errors.ts'
 import { type Content, OnlineContent } from '../../operations/content.ts'
 import { guestLimits, guestTimes } from '../limits.ts'
 import { attributeLists, type Dialog, pathLists, type Shown } from '../messages.ts'
+import { OwnerChannels } from './owner-channels.ts'
 import { type GuestDeps, interrupted, type Visit } from './visit.ts'
 
 interface Opened {
   visit: Visit
-  /** The connection of `Visit.look`. */
+  /** The first connection to the owner. */
   dialog: Dialog
+  /** What the owner offers: the root of the content, and whether it is a directory. */
   shown: Shown
 }
 
@@ -38,11 +40,8 @@ export class GuestDownload implements AsyncDisposable {
   readonly #lease: Lease
   readonly #turns = new Turns()
   readonly #attributesByDirectory = new Lru<string, Promise<Map<string, Attributes>>>(guestLimits.directoriesCached)
-  /** A connection for blocks that is not in use yet. */
-  #spareChannel: Promise<Channel | undefined> | undefined
+  readonly #channels: OwnerChannels
   #attributesDialog: Dialog | undefined
-  /** Why the last attempt to connect failed. */
-  #failure: unknown
 
   constructor(
     deps: GuestDeps,
@@ -56,7 +55,7 @@ export class GuestDownload implements AsyncDisposable {
     this.#cancellation = linkedController(signal)
     this.signal = this.#cancellation.controller.signal
     this.#lease = store.lease('get')
-    this.#spareChannel = Promise.resolve(dialog.channel)
+    this.#channels = new OwnerChannels({ visit, shown, controller: this.#cancellation.controller }, dialog.channel)
 
     this.content = new OnlineContent(store, () => this.#openSession(store, onProgress))
   }
@@ -65,10 +64,8 @@ export class GuestDownload implements AsyncDisposable {
   #openSession(store: BlockStore, onProgress: LongOptions['onProgress']): ReturnType<typeof sessionWith> {
     const owner = {
       peer: this.#visit.ticket.peer,
-      open: () => this.#nextChannel(),
-      onBroken: () => {
-        this.#spareChannel ??= this.#reconnect()
-      },
+      open: () => this.#channels.next(),
+      onBroken: () => this.#channels.prepareNext(),
     }
 
     const { throttles, clock, log } = this.#deps
@@ -90,12 +87,12 @@ export class GuestDownload implements AsyncDisposable {
       throw new NodeError('LINK_UNAVAILABLE', `the sender offers a ${offered}, but sends something else`)
   }
 
-  /** Asks about a whole directory at once. */
+  /** The attributes of one path. Those of its whole directory are requested together, and cached. */
   readonly attributesAt = async (names: readonly string[]): Promise<Attributes> => {
     if (names.length === 0) return (await this.attributesOf([''])).get('') ?? {}
 
     const above = names.slice(0, -1)
-    const directoryAttributes = this.#attributesByDirectory.get(above.join('/')) ?? this.#attributesIn(above)
+    const directoryAttributes = this.#attributesByDirectory.get(above.join('/')) ?? this.#attributesOfChildren(above)
     this.#attributesByDirectory.set(above.join('/'), directoryAttributes)
     return (await directoryAttributes).get(names.join('/')) ?? {}
   }
@@ -120,7 +117,7 @@ export class GuestDownload implements AsyncDisposable {
 
     const why =
       'the sender did not deliver all of the content: a file there may have changed, or the connection has stalled'
-    throw this.#failure ?? new NodeError('LINK_UNAVAILABLE', why, { retryable: true, cause: error })
+    throw this.#channels.failure ?? new NodeError('LINK_UNAVAILABLE', why, { retryable: true, cause: error })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -129,29 +126,7 @@ export class GuestDownload implements AsyncDisposable {
     await this.content[Symbol.asyncDispose]()
   }
 
-  async #nextChannel(): Promise<Channel> {
-    const next = this.#spareChannel ?? this.#reconnect()
-    this.#spareChannel = undefined
-
-    const channel = await next
-    if (!channel) throw this.#failure
-    return channel
-  }
-
-  /** Undefined after a failure. If the failure is final, as for a ticket that has ended, it aborts the download. */
-  async #reconnect(): Promise<Channel | undefined> {
-    try {
-      const { dialog } = await this.#visit.enter('blocks', this.shown.root, { signal: this.signal })
-      this.#failure = undefined
-      return dialog.channel
-    } catch (error) {
-      this.#failure = error
-      if (codeOf(error) !== 'LINK_UNAVAILABLE') this.#cancellation.controller.abort(error)
-      return undefined
-    }
-  }
-
-  async #attributesIn(path: string[]): Promise<Map<string, Attributes>> {
+  async #attributesOfChildren(path: string[]): Promise<Map<string, Attributes>> {
     const { content, signal } = this
     const { block } = await resolvePath(content, { root: this.shown.root, path }, { signal })
     const links = linksIn(content, block, { signal })
