@@ -22,7 +22,7 @@ export async function randomDescent(
 
   // A file is always followed to a leaf. A deeper DAG may be a long chain, which would take too long to follow, so
   // there the descent can stop at any block. The chance of stopping falls with the depth, so that the end stays
-  // reachable.
+  // reachable. In a chain of n blocks, a descent reads about 8 sqrt(n) of them.
   const stopsEarly = (depth: number): boolean => {
     if (depth <= pinLimits.descentDepth) return false
     return isLate() || random.unit() < 1 / (2 * depth)

@@ -84,7 +84,10 @@ export function replicaDigest(key: string, { pinRequests }: Pin): Uint8Array {
 /** The hash of the copy that a member keeps because it has requested the pin itself. */
 export const ownDigest = (key: string): Uint8Array => digestOf(key)
 
-/** Only ordinary pins may be dormant. Large content is divided into groups, each with a pin of its own. */
+/**
+ * Only ordinary pins may be dormant. Large content is divided into groups, each with a pin of its own. Groups, and pins
+ * that have them, are few and need regular attention.
+ */
 export function mayBeDormant(pin: Pin): boolean {
   const isGroup = Boolean(pin.group)
   const isDividedIntoGroups = Boolean(pin.set)

@@ -65,7 +65,7 @@ export const groupLimits = {
 
   /**
    * A machine that already has the plaintext of appended blocks encrypts them itself if the append is at most this
-   * large.
+   * large. The limit exceeds the size of a checkpoint.
    */
   resealedBytesMax: 16 * MiB,
   /**
