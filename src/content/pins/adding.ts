@@ -11,7 +11,7 @@ import { limits } from '../../core/limits.ts'
 import { groupsFor, type ResolvedOptions, withGroupsAndPlacement } from './added-groups.ts'
 import { PinsError } from './errors.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
-import type { PendingRequest } from './holder/holdings.ts'
+import type { PendingRequest } from './holder/holdings-startup.ts'
 import type { Parts } from './parts.ts'
 import {
   cutLabel,

@@ -1,10 +1,9 @@
 // The interface between a folder and its replication. A folder calls `FolderSet`; replication reads `ReplicatedFolder`
 // and calls `FolderHooks`. That keeps the formats of groups out of folders, and those of files out of replication.
 //
-// A *group* is a bounded list of blocks that is replicated as a unit, and its *manifest* is that list. A folder's state
-// is *covered* once all its blocks are listed in groups. To make a commit durable before that, other machines *stage*
-// it: they temporarily hold manifests that list its new blocks. A copy is *proven* once its holder has passed an audit.
-// A *sealed* block is the encrypted form of a private folder's block. A *lock* forbids deleting content until a date.
+// A *state* is one version of the whole folder. Its blocks are replicated in *groups*: bounded sets of blocks, each with
+// a *manifest* that lists them. A state is *covered* once all its blocks are in groups. A copy of a group is *proven*
+// once its holder has passed an audit.
 import type { CID } from 'multiformats/cid'
 import type { LostFiles, Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -31,14 +30,15 @@ export interface StoredSet extends Disposable {
    */
   makesRedundant(options: Abortable): Promise<boolean>
   /**
-   * The plaintext root of the state that a group's record names as its `subject`. `earlier`: manifests that may list
-   * the state's blocks, besides the current ones.
+   * A group's record names the last state that was added to it, as its `subject`. In a private folder that is the CID of
+   * the encrypted state, and this returns the plaintext CID. Otherwise it returns `subject`. Pass in `earlier` any older
+   * manifests that may list the state's blocks.
    */
   stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID>
 }
 
 /** The groups of an open folder. It takes and gives plaintext CIDs, also for a private folder. */
-export interface FolderSet extends StoredSet {
+export interface FolderSet extends StoredSet, GroupQueries, CommitStaging {
   /** Covers each new state with groups, and compacts them. */
   readonly worker: WakeableWorker
   /**
@@ -46,7 +46,7 @@ export interface FolderSet extends StoredSet {
    * holder of the folder's ungrouped pins is offline.
    */
   readonly isActive: boolean
-  /** True if the record of some group, as far as it is known here, lists a lock that is in force. */
+  /** True if a group's record, as known here, gives notice of a *lock* in force: a ban on deletion until a date. */
   readonly hasNotices: boolean
   /** True for a private folder. */
   readonly isSealed: boolean
@@ -57,6 +57,15 @@ export interface FolderSet extends StoredSet {
 
   /** Appends the ungrouped local blocks to groups now, instead of waiting for their author to do it. */
   appendNow(): void
+  /**
+   * For a private folder: links blocks that are stored as plaintext to the CIDs of their encrypted (*sealed*) forms, so
+   * that this machine can hold them without storing a second copy.
+   */
+  recognize(blocks: readonly Block[], options: Abortable): Promise<void>
+}
+
+/** Questions about where a folder's blocks are, and how safe they are. */
+interface GroupQueries {
   /** Reads the groups' records, unless the worker has done so. */
   load(options: Abortable): Promise<void>
   /** The copies of the current state, and the files that are lost. Call `load` first. */
@@ -82,7 +91,22 @@ export interface FolderSet extends StoredSet {
   keepUnproven(options: Abortable): Promise<{ cid: CID; sizeBytes: number }[]>
   /** Asks the members which of these blocks they have. */
   probe(blocks: readonly CID[], options: Abortable): Promise<Probed>
+  /**
+   * The last states that holders have received completely. They are older than the records say if a writer went away
+   * during an append.
+   */
+  heldStates(options: Abortable): Promise<CID[]>
+  /** The key of a group that lists a block. */
+  groupOf(block: CID): string | undefined
+  /** The members that hold some of the folder. */
+  holders(): Set<PeerId>
+}
 
+/**
+ * A *commit*, such as an S3 write, must be durable before its blocks are in groups. So other machines *stage* it: they
+ * temporarily hold the blocks of extra manifests, which list what the commit has added.
+ */
+interface CommitStaging {
   /** Lists every block of these files, which must be stored locally. */
   blocksOf(contents: readonly CID[], options: Abortable): Promise<CID[]>
   /**
@@ -94,26 +118,19 @@ export interface FolderSet extends StoredSet {
     inlineMax: { bytes: number; blocks: number },
     options: Abortable,
   ): Promise<Listed | undefined>
-  /** Call before a commit makes `next` the current state. `stagers`: the machines that staged each of its manifests. */
-  noteStaged(next: OpaqueState, stagers: Parts): void
-  /** Registers the sealed CIDs of private blocks stored as plaintext, so that holding them needs no second copy. */
-  recognize(blocks: readonly Block[], options: Abortable): Promise<void>
   /**
-   * The state that a commit's last manifest ends with (`Listed.last`). Undefined if no online member has the manifest.
+   * Remembers who has a commit, so that those copies count before the commit is in groups. Call it before `next` becomes
+   * the current state. `stagers` has one list for each of the commit's manifests: the machines that hold it.
+   */
+  noteStaged(next: OpaqueState, stagers: Parts): void
+  /**
+   * The CID of the state that a staged commit produces, which is the last block of its last manifest. Undefined if no
+   * online member has the manifest.
    */
   stateIn(manifest: CID, options: Abortable): Promise<CID | undefined>
   /**
-   * The last states that holders have received completely. They are older than the records say if a writer went away
-   * during an append.
-   */
-  heldStates(options: Abortable): Promise<CID[]>
-  /** The key of a group that lists a block. */
-  groupOf(block: CID): string | undefined
-  /** The members that hold some of the folder. */
-  holders(): Set<PeerId>
-  /**
-   * Finds the groups of the covered state that at least `count` machines have proven, and so the staged manifests that
-   * are no longer needed. Undefined while the groups are changing.
+   * Finds out which staged manifests may be released, because at least `count` machines have proven the groups that list
+   * their blocks. Undefined while the groups are changing.
    */
   provenBy(count: number, covered: OpaqueState, options: ProvenOptions): Promise<Proven | undefined>
 }
@@ -235,7 +252,10 @@ export type StateLock = Term & { sizeBytes: number }
 export interface FolderHooks {
   /** Where the progress of compaction is stored. */
   readonly compaction: { table: Table; key: string }
-  /** The time of a purge that still needs a compaction. Only such a compaction releases the holders' custody. */
+  /**
+   * Holders keep dropped blocks for a while, in case the removal was forged. After an admin has purged versions, `dueMs`
+   * is set, and the next compaction (rewrite of the groups) lets them free the space at once. It then calls `fulfil`.
+   */
   readonly purge: { readonly dueMs: number | undefined; fulfil(dueMs: number): Promise<void> }
   /** The ungrouped pins of whole states that an older version of potluck has made. */
   readonly legacy: {

@@ -15,24 +15,26 @@ import {
   cidVersionOf,
   copiesOf,
   encodePin,
-  isRemoved,
   isTrash,
   isWanted,
-  mergePins,
   type Pin,
-  type PinRequest,
   pinKey,
   pinOf,
   publicationKey,
-  publicationTag,
-  tagOf,
-  turnsOf,
 } from './pin.ts'
 import type { ReadRecord } from './ports.ts'
-import { removedTag, removedVersion, restored, trashOf } from './trash.ts'
+import {
+  activeIds,
+  hasOnlyRequests,
+  hasPublicationRequest,
+  wasRevived,
+  withOwnRequests,
+  withRemoval,
+} from './removal-rules.ts'
+import { restored, trashOf } from './trash.ts'
 import type { UnpinOptions } from './types.ts'
 
-/** See `Pins.unpin`. */
+/** Returns false if there was nothing to remove. See `Pins.unpin`. */
 export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promise<boolean> {
   const { signal, isFinal = false, isAutomatic = false, tag, expected, onStillPinned } = options
   const { records, time, reconciler, holdings, history } = deps
@@ -48,11 +50,11 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   const before = withOwnRequests(recordedPin, ownPin)
   if (expected && !hasOnlyRequests(before, expected)) return false
 
-  const hasEnded = !before || (before.pinRequests.length === 0 && !ownPin)
-  if (hasEnded) {
+  const hasEndedAlready = !before || (before.pinRequests.length === 0 && !ownPin)
+  if (hasEndedAlready) {
     // Only an admin's final removal still has an effect: it releases what the holders have in custody.
-    if (!releasesCustody || !isFinal) return false
-    return await history.releaseEndedPin(cid, before, { signal })
+    if (releasesCustody && isFinal) return await history.releaseEndedPin(cid, before, { signal })
+    return false
   }
 
   // Work out the removal. Content that is in the trash already is not moved there again.
@@ -70,40 +72,26 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
     const { siblings = [] } = await records.put(key, encodePin(after), { context: record.context, signal })
 
     // A concurrent write may have kept a removed request alive. If so, start over to remove that one too.
+    // If the second attempt finds nothing to remove, the remaining steps are still done here.
     const merged = pinOf({ key, siblings })
     if (wasRevived(before, after, merged)) {
-      const isRemovedNow = await unpin(deps, cid, options)
-      if (isRemovedNow) return true
+      const hasRetryFinished = await unpin(deps, cid, options)
+      if (hasRetryFinished) return true
     }
 
     await alignGroups(deps, after, signal)
   }
 
-  // Drop this machine's own copy, unless the content was pinned here again meanwhile, in which case `isOwn` is false.
-  const isGone = trashMs === 0 && after.pinRequests.length === 0
-  if (isGone && holdings.isOwn(key, ownPin)) await holdings.removeOwn(key, { kind: 'ended' })
+  // Drop this machine's own copy, unless the content was pinned here again meanwhile.
+  const hasEndedNow = trashMs === 0 && after.pinRequests.length === 0
+  const dropsOwnCopy = hasEndedNow && holdings.isOwn(key, ownPin)
+  if (dropsOwnCopy) await holdings.removeOwn(key, { kind: 'ended' })
+
+  // Queue a check of whether this machine's remaining copies are still needed.
   reconciler.release([key])
 
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
   return true
-}
-
-/** Removes the requests with `tag`, or without one, those for this version of the CID. Returns `pin` if none match. */
-function withRemoval(
-  pin: Pin,
-  { cid, tag, nowMs, trashMs }: { cid: CID; tag: string | undefined; nowMs: number; trashMs: number },
-): Pin {
-  if (tag === undefined) return removedVersion(pin, cid.version, nowMs, trashMs)
-  return removedTag(pin, tag, nowMs, trashMs)
-}
-
-/** True if the pin is wanted, and has no active requests but those with the `expected` IDs. */
-function hasOnlyRequests(pin: Pin | undefined, expected: readonly string[]): boolean {
-  return pin !== undefined && isWanted(pin) && activeIds(pin).every((id) => expected.includes(id))
-}
-
-function hasPublicationRequest({ pinRequests }: Pin): boolean {
-  return pinRequests.some((request) => tagOf(request) === publicationTag && !isRemoved(request))
 }
 
 /** Somebody who removes a pin would not expect its content to stay public. */
@@ -112,16 +100,6 @@ async function requireUnpublished({ records }: Parts, cid: CID, options: Abortab
 
   if (siblings.some(({ value }) => value))
     throw new PinsError('STILL_NAMED', `${cid} is kept: it is published, so an admin must unpublish it first`)
-}
-
-/** Includes local requests that have not reached the record yet, which would otherwise revive a removed pin. */
-function withOwnRequests(pin: Pin | undefined, own: Pin | undefined): Pin | undefined {
-  if (!pin || !own) return pin ?? own
-  return { ...mergePins(pin, own), cid: pin.cid }
-}
-
-function activeIds({ pinRequests }: Pin): string[] {
-  return pinRequests.filter((request) => !isRemoved(request)).map(({ id }) => id)
 }
 
 /** See `Pins.requestsOf`. */
@@ -136,18 +114,6 @@ export async function requestsOf(
   return currentPin && isWanted(currentPin)
     ? { ids: activeIds(currentPin), copies: copiesOf(currentPin) }
     : { ids: [], copies: 0 }
-}
-
-/** True if a concurrent change of its copies (set-copies.ts) has kept a removed request alive. */
-function wasRevived(before: Pin, after: Pin, merged: Pin | undefined): boolean {
-  const removed = before.pinRequests.filter((request) => !after.pinRequests.some(({ id }) => id === request.id))
-  const active = merged?.pinRequests.filter((request) => !isRemoved(request)) ?? []
-
-  // A change of copies replaces a request by one whose ID has the same stem: `abc` becomes `abc.2`, for example.
-  const isChangeOf = (request: PinRequest, original: PinRequest): boolean =>
-    turnsOf(original.id).stem === turnsOf(request.id).stem && original.copies !== request.copies
-
-  return active.some((request) => removed.some((original) => isChangeOf(request, original)))
 }
 
 /** See `Pins.restore`. */
@@ -169,7 +135,10 @@ export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Pro
   return true
 }
 
-/** Copies the pin's requests to its groups. If this fails, the pin's coordinator does it later. */
+/**
+ * A large pin is divided into *groups* with records of their own, and then has a `set`. This copies the pin's requests
+ * to those records. If it fails, the pin's coordinator does it later.
+ */
 export async function alignGroups({ pinSets, log }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
   if (!pin.set) return
 

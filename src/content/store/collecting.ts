@@ -1,14 +1,17 @@
 // Decides when to collect garbage. A collection reads the metadata of all roots, so it runs after an explicit release,
 // when enough has been written to justify the cost, or when the read cache is full. Replacing a named root, as every
 // edit in a folder does, leads to a collection only when space is short.
+//
+// This worker also sizes two caches. `store.cache` has blocks that were only read, and each collection empties it.
+// `store.cache.recent` has the blocks that mounts have read, and survives automatic collections.
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
-import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { cacheBound } from './cache.ts'
 import type { Collected } from './collect.ts'
+import { type LastCollection, nextCollectionMs, pauseFactor, pressure } from './collection-timing.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { Garbage } from './garbage.ts'
 import { storeLimits, storeTimes } from './limits.ts'
@@ -31,24 +34,8 @@ export interface CollectingOptions {
   'cache.size'?: number
 }
 
-export interface Usage {
-  ownBytes: number
-  capacity: number
-  isUnderPressure: boolean
-  garbage: Garbage
-}
-
-/** The last collection, or the start of the peer if there was none. */
-export interface LastCollection {
-  endedMs: number
-  /** Undefined if no collection has run yet. */
-  tookMs: number | undefined
-  /** The garbage estimate when the collection began. */
-  garbage: Garbage
-}
-
-/** The pause after a collection is this many times its duration, so collections take at most a fifth of the time. */
-const pauseFactor = 4
+/** The due time of work that is not scheduled. */
+const notDueMs = Number.POSITIVE_INFINITY
 
 export class Collecting extends WakeableWorker {
   readonly name = 'collection'
@@ -58,7 +45,7 @@ export class Collecting extends WakeableWorker {
   /** When an explicitly requested collection is due, regardless of free space. */
   #requestDueMs: number | undefined
   /** When the blocks that an application has deleted are due to be collected, and how long that last took. */
-  readonly #deletions = { dueMs: Number.POSITIVE_INFINITY, tookMs: 0 }
+  readonly #deletions = { dueMs: notDueMs, tookMs: 0 }
   #isCollecting = false
   #statusText = 'about to check how full the store is'
 
@@ -77,6 +64,7 @@ export class Collecting extends WakeableWorker {
     this.#deps.store.cache.bytesMax = cacheBound(this.#capacity, Number.POSITIVE_INFINITY)
   }
 
+  /** The size limit of the mounts' cache. */
   set cacheBytes(bytes: number) {
     const { recent } = this.#deps.store.cache
     recent.sizeBytes = bytes
@@ -92,7 +80,9 @@ export class Collecting extends WakeableWorker {
    * it also covers removals that follow.
    */
   soon(): void {
-    if (this.#requestDueMs !== undefined && !this.#isCollecting) return
+    // A collection that is already running may miss this release, so only one that has not begun will do.
+    const isAlreadyScheduled = this.#requestDueMs !== undefined && !this.#isCollecting
+    if (isAlreadyScheduled) return
 
     this.#requestDueMs = this.#deps.clock.monotonicMs() + times.collectSoonMs
     this.wake()
@@ -100,7 +90,7 @@ export class Collecting extends WakeableWorker {
 
   /** Like `soon`, but only for the blocks that an application has deleted. Unpinned content stays. */
   finishDeletionsSoon(): void {
-    if (Number.isFinite(this.#deletions.dueMs)) return
+    if (this.#deletions.dueMs !== notDueMs) return
 
     const pauseMs = Math.max(times.collectSoonMs, pauseFactor * this.#deletions.tookMs)
     this.#deletions.dueMs = this.#deps.clock.monotonicMs() + pauseMs
@@ -110,7 +100,7 @@ export class Collecting extends WakeableWorker {
   async #finishDeletions(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps
     const startedMs = clock.monotonicMs()
-    this.#deletions.dueMs = Number.POSITIVE_INFINITY
+    this.#deletions.dueMs = notDueMs
 
     try {
       await store.finishDeletions({ signal })
@@ -154,7 +144,7 @@ export class Collecting extends WakeableWorker {
 
     // An idle peer stops polling, unless a collection or a deletion is due at some time.
     const isPending = Number.isFinite(collectionWaitMs) || Number.isFinite(deletionsWaitMs)
-    return whileActive(delayMs, { unless: isPending })
+    return isPending ? { next: 'later', delayMs } : whileActive(delayMs)
   }
 
   #reasonWithoutShortage(): string {
@@ -195,56 +185,6 @@ export class Collecting extends WakeableWorker {
     const { inlineBytes, fileBytes } = this.#deps.store.stats()
     return inlineBytes + fileBytes
   }
-}
-
-/** A message that says why space is short; undefined if there is enough. Pure. */
-export function pressure(ownBytes: number, capacity: number, { freeBytes, totalBytes }: DiskSpace): string | undefined {
-  if (ownBytes > capacity * limits.highWaterPart)
-    return `the store has ${formatSize(ownBytes)} of ${formatSize(capacity)}`
-  if (freeBytes < totalBytes * limits.diskFreePart) return `the disk has only ${formatSize(freeBytes)} left`
-  return undefined
-}
-
-/** When to collect next; infinite if there is no reason to. `requestDueMs` is the time of an explicit request. Pure. */
-export function nextCollectionMs(last: LastCollection, usage: Usage, requestDueMs: number | undefined): number {
-  const { garbage, isUnderPressure } = usage
-  const dueTimesMs: number[] = []
-
-  if (requestDueMs !== undefined) dueTimesMs.push(Math.max(requestDueMs, afterPause(last, times.collectSoonMs)))
-
-  const werePinsRemoved = garbage.pinsRemoved > last.garbage.pinsRemoved
-  const isWorthwhile = garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && werePinsRemoved)
-  if (isWorthwhile) dueTimesMs.push(afterPause(last, storeTimes.collectEveryMs))
-
-  if (garbage.isCacheFull) {
-    const pauseMs = (last.tookMs ?? 0) / storeLimits.cacheCollectingPart
-    dueTimesMs.push(afterPause(last, Math.max(storeTimes.collectEveryMs, pauseMs)))
-  }
-
-  // The garbage estimate does not cover replaced roots, although replacing one can release any amount. So if space is
-  // short, a replaced root also leads to a collection eventually.
-  const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
-  if (isUnderPressure && haveRootsChanged) dueTimesMs.push(last.endedMs + storeTimes.collectMostMs)
-
-  return Math.min(Number.POSITIVE_INFINITY, ...dueTimesMs)
-}
-
-/** The end of the pause after the last collection. */
-function afterPause({ endedMs, tookMs }: LastCollection, leastMs: number): number {
-  if (tookMs === undefined) return 0
-  return endedMs + Math.max(leastMs, pauseFactor * tookMs)
-}
-
-/**
- * The estimated garbage that justifies a collection. It grows with the store, so that the cost of collections is
- * proportional to the bytes written.
- */
-function worthwhileBytes({ ownBytes, capacity, isUnderPressure }: Usage): number {
-  if (!isUnderPressure) return Math.max(storeLimits.garbageWithoutPressureBytes, ownBytes / 2)
-
-  const halfOfHeadroom = (capacity * (1 - limits.highWaterPart)) / 2
-  const leastBytes = Math.min(storeLimits.garbageUnderPressureBytes, halfOfHeadroom)
-  return Math.max(ownBytes / storeLimits.collectPart, leastBytes)
 }
 
 function outcome({ blocks, bytes, incomplete }: Collected): string {

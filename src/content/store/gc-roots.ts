@@ -5,43 +5,21 @@
 // Other components also keep named roots here, one root per name. Those are not pins. Every release or replacement goes
 // through `change`, with a reason; src/core/roots.ts has the rules. A *guard* is a callback that sees a release first,
 // and can delay or refuse it. Releases of content are recorded in the copy log.
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
-import { readVarint, varintBytes } from '../../base/frames.ts'
 import type { Log } from '../../base/log.ts'
-import { type CopyEvent, CopyLog, releaseOf } from '../../core/copy-log.ts'
+import { CopyLog } from '../../core/copy-log.ts'
 import { limits } from '../../core/limits.ts'
-import { type Guard, isPermitted, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../../core/roots.ts'
+import { type Guard, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../../core/roots.ts'
 import type { Catalog } from './catalog.ts'
-import { StoreError } from './errors.ts'
+import { type ExistingRoot, isNamedRoot, keepsContent, logEventsOf, requirePermitted } from './gc-root-releases.ts'
+import { encodePin, firstPinKey, keyOf, kinds, namedRootPrefix, type Pin, parsePin } from './gc-root-rows.ts'
 import { CatalogTable } from './table.ts'
-
-export interface Pin {
-  cid: CID
-  /** True to keep the whole DAG, false to keep only this block. */
-  recursive: boolean
-  /** If set, only the DAG's linking blocks are kept, and not its raw leaves. */
-  metadataOnly?: true
-  /** If set, the other version of `cid` is pinned too. */
-  hasBothVersions?: true
-  /** Wall time, milliseconds since 1970. */
-  addedMs: number
-}
 
 /** A pin or a named root, as garbage collection sees it. */
 export interface Root extends Omit<Pin, 'addedMs'> {
   /** A named root may be incomplete because blocks were never fetched. A pin was complete when it was made. */
   isNamed: boolean
-}
-
-/** The root that an edit finds under its name. */
-interface ExistingRoot {
-  name: string | CID
-  root: CID
-  /** True if the edit releases none of the root's content. */
-  stays: boolean
-  /** False for a root that keeps only metadata. */
-  hasData: boolean
 }
 
 export class GcRoots extends NamedRoots {
@@ -122,8 +100,8 @@ export class GcRoots extends NamedRoots {
     const releasedRoots = existingRoots.filter(({ stays }) => !stays)
     requirePermitted(releasedRoots, reason)
 
-    // Guards normally see only released roots. If a newer revision of the content takes over (`reason.by`), they see
-    // all edited roots: even where the CID stays the same, that revision may end a lock or replace an incomplete copy.
+    // Guards see the released roots. If a newer revision of the content replaces them, guards see all edited roots,
+    // because that revision may end a protection against deletion even where the CID stays the same.
     const isNewRevision = reason.kind === 'superseded' && reason.by !== undefined
     const guardedRoots = isNewRevision ? existingRoots : releasedRoots
     const guardDecisions = this.#callGuards(guardedRoots, reason)
@@ -136,7 +114,8 @@ export class GcRoots extends NamedRoots {
 
     // The roots, the caller's rows and the rows of the copy log are written together.
     const transaction = (): void => {
-      // A collection that began while the writer was syncing files has cleared `#lateRoots`, so add the roots again.
+      // A writer syncs its files before this runs. A collection that began in that time has emptied `#lateRoots`, but
+      // could not find these roots in the catalog yet. So remember them again.
       if (writer) this.#rememberForCollection(edits)
       for (const edit of edits) this.#apply(edit, { keepsOtherVersion })
       rows?.()
@@ -160,7 +139,7 @@ export class GcRoots extends NamedRoots {
   #countChange(releasedRoots: readonly ExistingRoot[]): void {
     this.changes++
     for (const { name } of releasedRoots) {
-      if (typeof name === 'string') this.replaced++
+      if (isNamedRoot(name)) this.replaced++
       else this.removed++
     }
   }
@@ -193,7 +172,7 @@ export class GcRoots extends NamedRoots {
   }
 
   #hasOtherVersion(name: string | CID): boolean {
-    if (typeof name === 'string') return false
+    if (isNamedRoot(name)) return false
 
     const pin = this.get(name)
     return pin !== undefined && (pin.hasBothVersions || pin.cid.version !== name.version)
@@ -202,7 +181,7 @@ export class GcRoots extends NamedRoots {
   /** Remembers the named roots that these edits set, for a running collection to get from `takeLate`. */
   #rememberForCollection(edits: readonly RootEdit[]): void {
     for (const { name, root, metadataOnly } of edits) {
-      if (typeof name !== 'string') continue
+      if (!isNamedRoot(name)) continue
       if (!root) {
         this.#lateRoots.delete(name)
         continue
@@ -249,59 +228,4 @@ export class GcRoots extends NamedRoots {
     const value = this.#catalog.pins.get(keyOf(name))
     return value && parsePin(value).cid
   }
-}
-
-/** True if an edit releases none of the content of the root that it replaces. */
-function keepsContent({ name, root, metadataOnly }: RootEdit, before: Pin): boolean {
-  if (!root) return false
-  // A pin's name is its CID, so setting it again cannot change its content.
-  if (typeof name !== 'string') return true
-
-  const dropsData = metadataOnly && !before.metadataOnly
-  return root.equals(before.cid) && !dropsData
-}
-
-/** The events for the copy log. A root that kept only metadata was no copy, so its release is not logged. */
-function logEventsOf(releasedRoots: readonly ExistingRoot[], reason: Reason, subject: string | undefined): CopyEvent[] {
-  const events: CopyEvent[] = []
-  for (const { name, hasData } of releasedRoots) {
-    const event = hasData ? releaseOf(name, reason) : undefined
-    if (event) events.push({ ...event, subject: subject ?? event.subject })
-  }
-  return events
-}
-
-function requirePermitted(releasedRoots: readonly ExistingRoot[], reason: Reason): void {
-  for (const { name } of releasedRoots) {
-    if (typeof name === 'string' && !isPermitted(name, reason))
-      throw new StoreError('STORE_FAILED', `the root ${name} may not be released as '${reason.kind}'`)
-  }
-}
-
-/** The key of a pin begins with the CID version, 1. Keys of named roots begin with 0, and so sort first. */
-const firstPinKey = Uint8Array.of(1)
-const namedRootPrefix = 0
-
-/** What a root keeps. Releases before 0.6.0 read `bothVersions` as `dag`. */
-const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3 }
-
-function encodePin(cid: CID, kind: number, addedMs: number): Uint8Array {
-  return Buffer.concat([varintBytes(kind), varintBytes(addedMs), cid.bytes])
-}
-
-function keyOf(name: string | CID): Uint8Array {
-  if (typeof name === 'string') return Buffer.concat([Uint8Array.of(namedRootPrefix), Buffer.from(name)])
-  return CID.createV1(name.code, name.multihash).bytes
-}
-
-function parsePin(value: Uint8Array): Pin {
-  const { value: kind, next } = readVarint(value, 0)
-  const { value: addedMs, next: at } = readVarint(value, next)
-  // Copy the CID's bytes, because the database may reuse the memory of `value`.
-  const cid = CID.decode(new Uint8Array(value.subarray(at)))
-
-  const pin: Pin = { cid, recursive: kind !== kinds.block, addedMs }
-  if (kind === kinds.bothVersions) pin.hasBothVersions = true
-  if (kind === kinds.metadata) pin.metadataOnly = true
-  return pin
 }

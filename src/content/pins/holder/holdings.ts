@@ -1,29 +1,18 @@
-// The durable state of the copies on this machine: *replicas*, which it holds for the cluster, and *own copies* of what
-// was pinned here. Only this class changes them. A copy's table row and its garbage collection root change in one
-// transaction, and the writes of one key run in order.
+// Changes the copies on this machine: *replicas*, which it holds for the cluster, and *own copies* of what was pinned
+// here. A *group* is a replicated part of a folder or of a large pin, and its *manifest* lists its blocks.
 //
-// The base class (copy-index.ts) has the copies in memory. Its `add`, `change` and `remove` write nothing to disk. With
-// many pins some copies are *dormant*, which means on disk only: `load` and `get` bring one into memory, `peek` does
-// not, and `touch` marks it as recently used.
+// - copy-index.ts, the base class, has the copies in memory. Its `add`, `change` and `remove` write nothing to disk.
+// - copy-writer.ts writes a copy's table row and its garbage collection roots.
+// - holdings-startup.ts reads what an earlier process has left.
 //
-// A replica has three fields for its progress: `isHeld` (it is complete now), `wasHeld` (it was complete once), and for
-// a group `verified` (the last manifest that was complete). A *group* is a part of a folder or of a large pin. Each of
-// its revisions has a *manifest*, which lists its blocks.
-//
-// An ungrouped pin has one root in `deps.roots`, its CID, which its replica and its own copy share. The other roots are
-// in `deps.named`: a group's key names its last complete manifest, and `KEY/partial` names what has arrived of a copy
-// that could not be completed.
-//
-// Commands that run without a peer leave rows under `repinnedPrefix` and `unpinnedPrefix`, which are handled at the
-// start. A root that has no copy is taken for such an *offline pin* too, and is pinned in the cluster.
+// *Locks* and *custody* can keep the content of a copy after its release, so both are told of changes to its record.
 
-import { decode, encode } from '@ipld/dag-cbor'
+import { encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { logged } from '../../../base/failures.ts'
-import { TurnsByKey } from '../../../base/turns.ts'
-import type { Deferrable, PreparedRows, TableOperation } from '../../../core/ports.ts'
-import { type Reason, type RootEdit, type RootsChange, releasesOf, superseded } from '../../../core/roots.ts'
+import type { Deferrable, PreparedRows } from '../../../core/ports.ts'
+import { type Reason, type RootEdit, type RootsChange, superseded } from '../../../core/roots.ts'
 import { rowsBelow } from '../../../core/rows.ts'
 import { SummarizedTable } from '../../../core/summary/summarized-table.ts'
 import type { Custody } from '../custody/custody.ts'
@@ -31,15 +20,12 @@ import type { Locks } from '../locks/locks.ts'
 import type { HeldRevision } from '../messages.ts'
 import {
   cidOfKey,
-  decodePin,
   encodePin,
   groupPrefix,
   isGroupKey,
   mergePins,
-  ownPrefix,
   type Pin,
   pinKey,
-  pinnedCidOf,
   pinPrefix,
   repinnedPrefix,
   replicaPrefix,
@@ -48,21 +34,18 @@ import {
 import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
 import { isSmall } from '../small-pins.ts'
-import { atStartMs } from '../summary.ts'
 import { CopyIndex, type CopyIndexDeps, type Replica } from './copy-index.ts'
-import { copyRules, decodeReplicaRow, keyOfRow, ownRowOf, replicaRowOf } from './copy-rows.ts'
-
-/**
- * A pin request that is being written. If the process ends meanwhile, the next one reads the record to learn whether it
- * arrived.
- */
-export interface PendingRequest {
-  readonly key: string
-  readonly id: string
-  /** The own copy before the request. */
-  readonly before: Pin | undefined
-  readonly hadRoot: boolean
-}
+import { copyRules, decodeReplicaRow, keyOfRow, ownRowOf } from './copy-rows.ts'
+import { CopyWriter, partialSuffix, rowOf } from './copy-writer.ts'
+import {
+  allKeys,
+  keysNeededAtStart,
+  type PendingRequest,
+  pendingPrefix,
+  pendingRowOf,
+  readPendingRequests,
+  readRepinned,
+} from './holdings-startup.ts'
 
 type HoldingsDeps = CopyIndexDeps &
   Pick<PinsDeps, 'table' | 'log' | 'clock'> & {
@@ -70,36 +53,27 @@ type HoldingsDeps = CopyIndexDeps &
     locks?: Locks
   }
 
-const pendingPrefix = 'pending/'
 /** This row exists while all replicas are being checked for lost blocks. */
 const recheckRow = 'doubted'
-const partialSuffix = '/partial'
 
 export class Holdings extends CopyIndex {
   readonly #deps: HoldingsDeps
-  /** By key, the CIDs under `repinnedPrefix`. Their root stays until they have reached the record. */
+  /** By key, the CIDs that were pinned again while no peer ran. Their root stays until they have reached the record. */
   readonly #repinned: Map<string, CID[]>
   /** By ID, the requests that the last process was writing when it ended. */
-  readonly #interrupted = new Map<string, PendingRequest>()
-  /** Copies that are gone from memory and whose release is not durable yet. */
-  readonly #leaving = new Set<GuardedCopy>()
-  readonly #turns = new TurnsByKey<string>()
+  readonly #interrupted: Map<string, PendingRequest>
+  readonly #writer: CopyWriter
 
   private constructor(deps: HoldingsDeps, rows: SummarizedTable) {
     super(deps, rows)
     this.#deps = deps
 
-    const below = (prefix: string): [string, Uint8Array][] =>
-      Array.from(rows.range(rowsBelow(prefix)), ([row, bytes]) => [row.slice(prefix.length), bytes])
+    this.#interrupted = readPendingRequests(rows)
+    this.#repinned = readRepinned(rows)
+    this.#writer = new CopyWriter(deps, { rows, replicas: this.replicas, own: this.own, repinned: this.#repinned })
 
-    for (const [id, bytes] of below(pendingPrefix)) {
-      const [key, before, hadRoot] = decode(bytes) as [string, Uint8Array | null, boolean]
-      this.#interrupted.set(id, { key, id, before: before ? decodePin(before) : undefined, hadRoot })
-    }
-    const repinned = below(repinnedPrefix).map(([cid]) => CID.parse(cid))
-    this.#repinned = Map.groupBy(repinned, pinKey)
-
-    for (const key of this.#initialKeys()) this.read(key)
+    const keys = this.hasDormant ? keysNeededAtStart(rows, this.#interrupted.values()) : allKeys(rows)
+    for (const key of keys) this.read(key)
   }
 
   /** Loads the copies, and repairs mismatches of rows and roots, as after a crash before 0.4.0 or an offline unpin. */
@@ -173,12 +147,12 @@ export class Holdings extends CopyIndex {
 
   /** True if the root exists and is not being released. */
   hasRoot(key: string, cid: CID): boolean {
-    return this.#deps.roots.has(cid) && !this.#leavingCopy(key)
+    return this.#deps.roots.has(cid) && !this.#writer.leavingCopy(key)
   }
 
   /** True for a root that was pinned without a running peer: it has no replica or own copy, or was repinned. */
   isUnregistered(key: string): boolean {
-    return this.#repinned.has(key) || !(this.hasCopy(key) || this.#leavingCopy(key))
+    return this.#repinned.has(key) || !(this.hasCopy(key) || this.#writer.leavingCopy(key))
   }
 
   repinned(key: string): readonly CID[] | undefined {
@@ -194,7 +168,7 @@ export class Holdings extends CopyIndex {
   copyUnder(name: string | CID): GuardedCopy | undefined {
     const key = typeof name === 'string' ? name : pinKey(name)
     const { replica } = this.peek(key)
-    return this.#leavingCopy(key) ?? (replica && guarded(replica))
+    return this.#writer.leavingCopy(key) ?? (replica && guarded(replica))
   }
 
   /** True if all replicas were being checked for lost blocks when the last process ended. */
@@ -224,7 +198,7 @@ export class Holdings extends CopyIndex {
     if (isSmall(pin)) return replica
 
     try {
-      await this.#write(replica)
+      await this.#writer.writeReplica(replica)
     } catch (error) {
       if (this.has(replica)) this.remove(replica)
       throw error
@@ -237,7 +211,8 @@ export class Holdings extends CopyIndex {
     const { custody } = this.#deps
     const { key, pin: before } = replica
 
-    // Custody has not seen a copy that was dormant when roles were introduced, and `seen` may be forged.
+    // `seen` may be forged, so custody must know the earlier value first. It may lack that value if the copy was not in
+    // memory when the cluster began to use roles.
     if (!before.group && custody?.tracks(key) && !custody.observed(key)) await custody.observe(key, before)
 
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
@@ -247,11 +222,11 @@ export class Holdings extends CopyIndex {
     const hasNewManifest = pin.group && pin.cid !== before.cid
     if (hasNewManifest) this.change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
 
-    if (pin.group?.locks) await this.#turns.run(key, () => this.#applyLocks(replica, pin))
+    if (pin.group?.locks) await this.#writer.turns.run(key, () => this.#applyLocks(replica, pin))
     if (custody?.tracks(key)) await custody.observe(key, pin)
 
     // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
-    if (hasChanged) await this.#write(replica, () => !isBetweenRevisions(replica))
+    if (hasChanged) await this.#writer.writeReplica(replica, () => !isBetweenRevisions(replica))
   }
 
   /**
@@ -259,23 +234,23 @@ export class Holdings extends CopyIndex {
    * `alone`, the last complete revision keeps only its manifest, not its blocks. Returns false if `root` was already
    * kept or the replica has been released.
    */
-  keepPartial(replica: Replica, root: CID, { alone = false } = {}): Promise<boolean> {
+  keepPartial(replica: Replica, root: CID, { alone: dropsLastRevision = false } = {}): Promise<boolean> {
     const { named } = this.#deps
     const { key } = replica
-    return this.#turns.run(key, async () => {
+    return this.#writer.turns.run(key, async () => {
       if (!this.has(replica)) return false
 
       const isNew = !named.kept(key + partialSuffix)?.equals(root)
       const edits: RootEdit[] = []
       if (isNew) edits.push({ name: key + partialSuffix, root })
 
-      const lastManifest = alone ? named.kept(key) : undefined
+      const lastManifest = dropsLastRevision ? named.kept(key) : undefined
       if (lastManifest) edits.push({ name: key, root: lastManifest, metadataOnly: true })
 
       // A root without a row would be released at the next start.
       const smallPinRows = isSmall(replica.pin) ? [rowOf(replica)] : []
       const reason = { kind: 'superseded', by: root } as const
-      if (edits.length > 0) await this.#writeWith(smallPinRows, (rows) => named.change({ edits, rows, reason }))
+      if (edits.length > 0) await this.#writer.writeWith(smallPinRows, (rows) => named.change({ edits, rows, reason }))
       return isNew
     })
   }
@@ -291,7 +266,7 @@ export class Holdings extends CopyIndex {
     // A newer manifest can arrive during any of the awaits below, so this is asked anew each time.
     const isNewest = (): boolean => root.equals(replica.cid)
 
-    return this.#turns.run(key, async () => {
+    return this.#writer.turns.run(key, async () => {
       if (!this.has(replica)) return
 
       const completed = isNewest() ? replica : { ...replica, pin, sizeBytes: pin.sizeBytes }
@@ -300,11 +275,14 @@ export class Holdings extends CopyIndex {
       // Usually the root and the row are one transaction. But locks and custody must have seen the root before the row
       // marks the copy complete, so if either applies, the row is written last.
       const writesRowLast = completed.pin.group?.locks !== undefined || custody?.tracks(key) === true
-      await this.#writeWith(writesRowLast ? [] : [row], (rows) => this.#keepComplete(key, pin, root, rows))
+      await this.#writer.writeWith(writesRowLast ? [] : [row], (rows) =>
+        this.#writer.keepComplete(key, pin, root, rows),
+      )
 
       if (writesRowLast) {
-        const recordOfRoot = isNewest() ? replica.pin : pin
-        await this.#applyLocks(replica, recordOfRoot)
+        // The replica's record may have newer locks, but they apply only if it still names this manifest.
+        const pinWithLocks = isNewest() ? replica.pin : pin
+        await this.#applyLocks(replica, pinWithLocks)
         await custody?.observe(key, pin, { isComplete: true })
         await this.rows.write([row])
       }
@@ -316,20 +294,11 @@ export class Holdings extends CopyIndex {
     })
   }
 
-  /** Keeps the root of a complete copy and releases its partial root, in one transaction with `rows`. */
-  #keepComplete(key: string, pin: Pin, root: CID, rows: PreparedRows): Promise<unknown> {
-    const partialRelease = releasesOf([key + partialSuffix])
-    if (!pin.group) return this.#keepPin(root, { edits: partialRelease, rows, reason: superseded })
-
-    const edits = [{ name: key, root }, ...partialRelease]
-    return this.#deps.named.change({ edits, rows, reason: { kind: 'superseded', by: root } })
-  }
-
   /** Marks a replica as not held, until `complete` is called again. Call it when a block is missing. */
   async incomplete(replica: Replica): Promise<void> {
     if (!replica.isHeld || !this.has(replica)) return
     this.change(replica, { isHeld: false })
-    await this.#write(replica)
+    await this.#writer.writeReplica(replica)
   }
 
   /** Forgets which manifest of a group was verified, so that the next fetch reads every block again. */
@@ -341,7 +310,7 @@ export class Holdings extends CopyIndex {
   async release(replica: Replica, reason: Reason): Promise<void> {
     if (!this.has(replica)) return
     this.remove(replica)
-    await this.#release(guarded(replica), reason, () => this.add(replica))
+    await this.#writer.release(guarded(replica), reason, () => this.add(replica))
   }
 
   /**
@@ -350,18 +319,16 @@ export class Holdings extends CopyIndex {
    */
   async addOwn(cid: CID, pin: Pin, pending: PendingRequest, writer?: RootsChange['writer']): Promise<void> {
     const { table, custody } = this.#deps
-    const { key, id, before, hadRoot } = pending
-    const encodedBefore = before ? encodePin(before) : null
-    const value = encode([key, encodedBefore, hadRoot])
-    const operations = [ownRowOf(key, pin), { put: pendingPrefix + id, value }]
-    const keep = (rows: PreparedRows) => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer })
+    const { key, id, before } = pending
+    const operations = [ownRowOf(key, pin), pendingRowOf(pending)]
+    const keep = (rows: PreparedRows) => this.#writer.keepPin(cid, { edits: [], rows, reason: superseded, writer })
 
     this.load(key)
     this.touch(key)
     this.own.set(key, pin)
 
     try {
-      await this.#turns.run(key, () => this.#writeWith(operations, keep))
+      await this.#writer.turns.run(key, () => this.#writer.writeWith(operations, keep))
       if (custody?.tracks(key)) await custody.observe(key, pin)
     } catch (error) {
       if (table.get(pendingPrefix + id)) {
@@ -389,7 +356,7 @@ export class Holdings extends CopyIndex {
 
     // Only a change of `set` must be written to disk.
     if (isSameSet) return
-    await this.#writeOwn(key, [])
+    await this.#writer.writeOwn(key, [])
     if (custody?.tracks(key)) await custody.observe(key, pin)
   }
 
@@ -435,7 +402,7 @@ export class Holdings extends CopyIndex {
       else await this.removeOwn(key, { kind: 'withdrawn', isVoluntary: true })
     }
 
-    await this.#writeOwn(key, [{ delete: pendingPrefix + id }])
+    await this.#writer.writeOwn(key, [{ delete: pendingPrefix + id }])
   }
 
   /** Releases an own copy. The root stays if there is a replica too. */
@@ -444,66 +411,7 @@ export class Holdings extends CopyIndex {
     if (!pin) return
     this.touch(key)
     this.own.delete(key)
-    await this.#release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.own.set(key, pin))
-  }
-
-  /**
-   * Deletes a copy's row and the roots that only it needs. If the write fails, `restore` puts the copy back into
-   * memory, because a root without a copy would be taken for an offline pin.
-   */
-  #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
-    const { key } = copy
-    const copies = copy.kind === 'own' ? this.own : this.replicas
-    this.#leaving.add(copy)
-
-    return this.#turns.run(key, async () => {
-      try {
-        // The key has got a new copy while this release waited for its turn. That copy needs the row and the roots.
-        if (copies.has(key)) return
-
-        await this.#deleteRowAndRoots(copy, reason)
-      } catch (error) {
-        if (!copies.has(key)) restore()
-        throw error
-      } finally {
-        this.#leaving.delete(copy)
-      }
-    })
-  }
-
-  #deleteRowAndRoots({ kind, key, pin }: GuardedCopy, reason: Reason): Promise<void> {
-    const { roots, named } = this.#deps
-
-    // The named roots belong to the replica, so they stay if there still is one.
-    const releasedNames: string[] = []
-    if (!this.replicas.has(key)) {
-      releasedNames.push(key + partialSuffix)
-      if (isGroupKey(key)) releasedNames.push(key)
-    }
-    const change = { edits: releasesOf(releasedNames), reason, subject: pinnedCidOf(pin) }
-
-    const prefix = kind === 'own' ? ownPrefix : replicaPrefix
-    const operations: TableOperation[] = [{ delete: prefix + key }]
-    // A small replica may have no row yet. Write it now, or the root that stays would be taken for an offline pin.
-    const rowlessReplica = this.rows.get(replicaPrefix + key) ? undefined : this.replicas.get(key)
-    if (rowlessReplica) operations.push(rowOf(rowlessReplica))
-
-    const isShared = this.replicas.has(key) || this.own.has(key) || this.#repinned.has(key)
-    return this.#writeWith(operations, (rows) => {
-      if (isGroupKey(key) || isShared) return named.change({ ...change, rows })
-
-      return roots.remove(cidOfKey(key), { ...change, rows })
-    })
-  }
-
-  /** Applies `change` and adds an ungrouped pin's root. An existing root is not announced again. */
-  #keepPin(cid: CID, change: RootsChange): Promise<void> {
-    const { roots, named } = this.#deps
-    return roots.has(cid) ? named.change(change) : roots.add(cid, change)
-  }
-
-  #leavingCopy(key: string): GuardedCopy | undefined {
-    return this.#leaving.values().find((copy) => copy.key === key)
+    await this.#writer.release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.own.set(key, pin))
   }
 
   /** Applies a record's locks to the last complete manifest. */
@@ -511,52 +419,13 @@ export class Holdings extends CopyIndex {
     const root = pin.group?.locks && this.#deps.named.kept(key)
     if (!root) return
 
+    // For locks, `isHeld` means that the copy counts against the capacity.
     const countsAgainstCapacity = !isPreferred
     await this.#deps.locks?.keep({ key, pin, root, isHeld: countsAgainstCapacity })
   }
 
-  /** Writes `operations` in one transaction with a change of roots. `commit` must pass its argument to that change. */
-  #writeWith(operations: TableOperation[], commit: (rows: PreparedRows) => Promise<unknown>): Promise<void> {
-    return this.rows.writeWith(operations, (all) => commit(this.#deps.table.prepare(all)))
-  }
-
-  /** Writes a replica's row, unless by its turn it has been released or `isDue` returns false. */
-  #write(replica: Replica, isDue = (): boolean => true): Promise<void> {
-    return this.#turns.run(replica.key, async () => {
-      if (this.has(replica) && isDue()) await this.rows.write([rowOf(replica)])
-    })
-  }
-
-  /** Writes an own copy's row, unless the copy is being released: that deletes the row together with the root. */
-  #writeOwn(key: string, more: TableOperation[]): Promise<void> {
-    return this.#turns.run(key, () => {
-      const isLeaving = this.#leaving.values().some((copy) => copy.key === key && copy.kind === 'own')
-      const operations = isLeaving ? more : [ownRowOf(key, this.own.get(key)), ...more]
-      return this.rows.write(operations)
-    })
-  }
-
-  /**
-   * The keys to load at the start. With dormant copies, these are only the keys that need work or cannot be dormant.
-   */
-  #initialKeys(): Set<string> {
-    const keysBelow = (prefix: string): string[] =>
-      Array.from(this.rows.range(rowsBelow(prefix)), ([row]) => keyOfRow(row))
-    if (!this.hasDormant) return new Set([...keysBelow(replicaPrefix), ...keysBelow(ownPrefix)])
-
-    const keys = new Set([...keysBelow(replicaPrefix + groupPrefix), ...keysBelow(unpinnedPrefix)])
-    for (const { key } of this.#interrupted.values()) keys.add(key)
-
-    // The table's index of due times lists the rows that cannot be dormant first, under the time `atStartMs`.
-    for (const { row, dueMs } of this.rows.due(atStartMs)) {
-      if (dueMs > atStartMs) break
-      keys.add(keyOfRow(row))
-    }
-    return keys
-  }
-
   protected override isBeingWritten(key: string): boolean {
-    return this.#turns.has(key) || this.interrupted(key).length > 0
+    return this.#writer.turns.has(key) || this.interrupted(key).length > 0
   }
 }
 
@@ -578,8 +447,4 @@ function isBetweenRevisions({ isHeld, verified }: Replica): boolean {
 function guarded({ key, pin, isPreferred }: Replica): GuardedCopy {
   const countsAgainstCapacity = !isPreferred
   return { kind: 'replica', key, pin, isHeld: countsAgainstCapacity }
-}
-
-function rowOf({ key, pin, sizeBytes, isHeld, wasHeld }: Replica): TableOperation {
-  return replicaRowOf(key, { pin: { ...pin, sizeBytes }, isHeld, wasHeld })
 }

@@ -18,12 +18,16 @@ import type { Replica } from '../holder/copy-index.ts'
 import { copyKinds } from '../holder/copy-rows.ts'
 import type { Holder } from '../holder/holder.ts'
 import { pinLimits } from '../limits.ts'
-import type { CoordinatorReport } from '../messages.ts'
-import { cidOfKey, decodePinOf, isTrash, type Pin } from '../pin.ts'
-import { allProve } from '../proof.ts'
+import { isTrash, type Pin } from '../pin.ts'
+import { isStuckEverywhere, reportsTrash } from './handover-reports.ts'
 import { reasonToDrop } from './release-proof.ts'
 
 export type HandoverDeps = Context & { coordinator: Coordinator; pinSets: PinSets; holder: Holder }
+
+interface Proof {
+  /** The own copy at the time of the proof, if there was one. */
+  ownPin: Pin | undefined
+}
 
 interface DormantPass {
   slices: Iterator<string[]>
@@ -32,11 +36,8 @@ interface DormantPass {
 
 export class Handover {
   readonly #deps: HandoverDeps
-  /**
-   * Keys whose content was proven on other members. The value is the own copy at the time of the proof, so that pinning
-   * the content again invalidates the proof.
-   */
-  readonly #proven = new Map<string, Pin | undefined>()
+  /** By key, the copies that the cluster can do without. */
+  readonly #proven = new Map<string, Proof>()
   /** Runs one proof at a time, since two would each get only some of the slices of `#pass`. */
   readonly #turns = new Turns()
   /** The pass over the dormant copies. Undefined until this machine is leaving. */
@@ -44,6 +45,8 @@ export class Handover {
 
   constructor(deps: HandoverDeps) {
     this.#deps = deps
+
+    // While this machine is leaving, copies that need a proof must not become dormant.
     deps.holdings.residency.keepWhile((key) => this.#pass !== undefined && this.#needsProof(key))
   }
 
@@ -61,7 +64,8 @@ export class Handover {
     if (!this.#pass?.isDone) return tally.size > 0
 
     // After it, only the complete replicas of wanted pins are left, which their coordinators must release.
-    return tally.totalOf(copyKinds.held).count > 0
+    const wantedAndComplete = tally.totalOf(copyKinds.held)
+    return wantedAndComplete.count > 0
   }
 
   remainingBytes(): number {
@@ -90,17 +94,17 @@ export class Handover {
 
   /** Repeats all proofs, since a disk may have failed after the first. True if nothing remains. */
   proveAgain(options: Abortable): Promise<boolean> {
-    return this.#turns.run(() => this.#proveAgain(options))
+    return this.#turns.run(() => this.#repeatAllProofs(options))
   }
 
   /** Tries to prove the remaining copies elsewhere. */
   async prove(options: Abortable): Promise<void> {
-    await this.#turns.run(() => this.#prove(options))
+    await this.#turns.run(() => this.#proveRemaining(options))
   }
 
-  async #proveAgain({ signal }: Abortable): Promise<boolean> {
+  async #repeatAllProofs({ signal }: Abortable): Promise<boolean> {
     this.reset()
-    const trashKeys = await this.#prove({ signal })
+    const { trashKeys } = await this.#proveRemaining({ signal })
 
     // Check that these pins are still in the trash: one may have been restored during the proofs, which can take
     // minutes.
@@ -117,26 +121,26 @@ export class Handover {
     return this.isDone()
   }
 
-  /** Returns the keys that passed only because they are in the trash. */
-  async #prove({ signal }: Abortable): Promise<string[]> {
+  /** `trashKeys` are the keys that passed only because their pins are in the trash. */
+  async #proveRemaining({ signal }: Abortable): Promise<{ trashKeys: string[] }> {
     this.#pass ??= { slices: this.#deps.holdings.storedKeys(), isDone: false }
     const pass = this.#pass
 
     // First the copies in memory.
     const keysToProve = this.#remaining().keys.filter((key) => this.#needsProof(key))
-    const trashKeys = await this.#proveAll(keysToProve, { signal })
+    const { trashKeys } = await this.#checkKeys(keysToProve, { signal })
     let unprovenCount = keysToProve.filter((key) => this.#needsProof(key)).length
 
     // Then the dormant ones. Unproven copies stay in memory, so pause the pass when there are too many.
     while (!pass.isDone && unprovenCount < pinLimits.workingMax) {
       const keys = this.#loadNextSlice(pass)
-      const provenTrash = await this.#proveAll(keys, { signal })
+      const slice = await this.#checkKeys(keys, { signal })
 
-      trashKeys.push(...provenTrash)
+      trashKeys.push(...slice.trashKeys)
       unprovenCount += keys.filter((key) => this.#needsProof(key)).length
       this.#forgetDormantProofs()
     }
-    return trashKeys
+    return { trashKeys }
   }
 
   /** Loads the dormant copies of the next slice that need a proof, and returns their keys. */
@@ -167,21 +171,22 @@ export class Handover {
     return own !== undefined || (replica !== undefined && !isWantedAndComplete(replica))
   }
 
-  /** Tries to prove each key. Returns those of the proven keys whose pins are in the trash. */
-  async #proveAll(keys: readonly string[], { signal }: Abortable): Promise<string[]> {
+  /** Tries to prove each key, and notes the successes in `#proven`. The result is as for `#proveRemaining`. */
+  async #checkKeys(keys: readonly string[], { signal }: Abortable): Promise<{ trashKeys: string[] }> {
     const { holdings, log } = this.#deps
     const reports = await askCoordinators(this.#deps, keys, { signal })
 
-    const proveOne = async (key: string): Promise<void> => {
+    const checkKey = async (key: string): Promise<void> => {
       const report = reports.get(key)
       const own = holdings.ownPin(key)
       try {
-        const mayDrop = report?.enough || reportsTrash(key, report)
+        const hasEnoughCopies = report?.enough
+        const mayDrop = hasEnoughCopies || reportsTrash(key, report)
         if (mayDrop) {
           const reason = await reasonToDrop(this.#deps, key, { signal })
-          if (reason) this.#proven.set(key, own)
-        } else if (await this.#isStuckEverywhere(key, report, { signal })) {
-          this.#proven.set(key, own)
+          if (reason) this.#proven.set(key, { ownPin: own })
+        } else if (await isStuckEverywhere(this.#deps, key, report, { signal })) {
+          this.#proven.set(key, { ownPin: own })
         }
       } catch (error) {
         signal?.throwIfAborted()
@@ -189,54 +194,22 @@ export class Handover {
       }
     }
 
-    for (const batch of chunksOf(keys, pinLimits.writesInFlight)) await Promise.all(batch.map(proveOne))
-    return keys.filter((key) => this.#proven.has(key) && reportsTrash(key, reports.get(key)))
+    for (const batch of chunksOf(keys, pinLimits.writesInFlight)) await Promise.all(batch.map(checkKey))
+
+    const trashKeys = keys.filter((key) => this.#proven.has(key) && reportsTrash(key, reports.get(key)))
+    return { trashKeys }
   }
 
   #isProven(key: string): boolean {
-    if (!this.#proven.has(key)) return false
+    const proof = this.#proven.get(key)
+    if (!proof) return false
 
     // The proof is void if the own copy has been released or pinned again since.
-    const ownAtProof = this.#proven.get(key)
-    return this.#deps.holdings.isOwn(key, ownAtProof)
-  }
-
-  /**
-   * True if no machine can complete the pin, and the holders that keep trying have every block that is here. A leaving
-   * machine would otherwise wait forever.
-   */
-  async #isStuckEverywhere(
-    key: string,
-    report: CoordinatorReport | undefined,
-    { signal }: Abortable,
-  ): Promise<boolean> {
-    const { membership, presence, holdings } = this.#deps
-    const replica = holdings.get(key)
-    if (!report || (replica && !this.#deps.holder.isFailing(replica))) return false
-
-    // Keep waiting while any member is offline and has not been forgotten: it may have the missing blocks.
-    if (membership.members().some((member) => member.state !== 'left' && !presence.isHere(member))) return false
-
-    const others = report.holders.filter(({ peer }) => peer !== membership.self)
-    const areAllStuck = others.every(({ state }) => state === 'failing' || state === 'full')
-    if (!areAllStuck) return false
-
-    const staying = others.filter(({ peer }) => membership.member(peer)?.state === 'joined')
-    const trying = staying.filter(({ state }) => state === 'failing').map(({ peer }) => peer)
-    return await allProve(this.#deps, replica?.cid ?? cidOfKey(key), trying, { whole: true, signal })
+    return this.#deps.holdings.isOwn(key, proof.ownPin)
   }
 }
 
 /** True for a complete replica of a pin that is not in the trash. No proof frees it: its coordinator must. */
 function isWantedAndComplete({ isHeld, pin }: Replica): boolean {
   return isHeld && !isTrash(pin)
-}
-
-/** True if the report shows the pin in the trash. False if the report is missing or cannot be decoded. */
-function reportsTrash(key: string, report: CoordinatorReport | undefined): boolean {
-  try {
-    return report !== undefined && isTrash(decodePinOf(key, report.pin))
-  } catch {
-    return false
-  }
 }

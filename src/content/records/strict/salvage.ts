@@ -27,16 +27,18 @@ export async function salvageVotes(
 ): Promise<void> {
   await eachOf(keys, strictLimits.concurrency, async (key) => {
     const ask = async (peer: PeerId) => {
+      // A query without a ballot only reads the voter's state, and asks for no promise.
       const request = { type: 'query', stamp: stampOf(layout), key, ballot: null } as const
-      const { id, accepted, set } = expect(await peers.ask(peer, request), 'register')
+      const answer = await peers.ask(peer, request)
+      const { id: voterId, accepted, set: encodedReplica } = expect(answer, 'register')
 
       // Ignore a restored store or a former owner: it may have a vote that the voters have since erased.
       const isVoterAmong = (voters: Layout['voters']): boolean =>
-        isVoter(voters, peer, id) && ownersOf(voters, partitionOf(key)).includes(peer)
+        isVoter(voters, peer, voterId) && ownersOf(voters, partitionOf(key)).includes(peer)
       const isCurrentVoter = isVoterAmong(layout.voters) || isVoterAmong(layout.previous ?? [])
 
       const vote = isCurrentVoter ? accepted : null
-      const replica = set ? verifiedSet(verifier, key, set) : emptySet
+      const replica = encodedReplica ? verifiedSet(verifier, key, encodedReplica) : emptySet
       return { vote, replica }
     }
     const answers = await Promise.all(survivors.map(ask))
@@ -49,11 +51,13 @@ export async function salvageVotes(
       const [_ballot, encodedSet] = latestVote
       voted = verifiedSet(verifier, key, encodedSet)
     }
-    const value = withVote(replicated, voted, strictStoreOf(uniqueId(random)))
 
-    // `awake` requires only the online owners: the old majority is lost, and the new voters have all just answered.
-    if (value.siblings.length > 0)
-      await coordinator.replicate(key, value, { level: undefined, isStrict: true, among: 'awake', signal: undefined })
+    const unusedStoreId = strictStoreOf(uniqueId(random))
+    const value = withVote(replicated, voted, unusedStoreId)
+    if (value.siblings.length === 0) return
+
+    // A majority of the old voters can no longer confirm the write. So require every owner that is online (`awake`).
+    await coordinator.replicate(key, value, { level: undefined, isStrict: true, among: 'awake', signal: undefined })
   })
 }
 
@@ -61,8 +65,8 @@ export async function salvageVotes(
  * Adds to `replicated` the writes of `voted` that it has not seen. Pure.
  *
  * A write is identified by a *dot*: a store's ID and a count. The added writes get new dots under `store`, an unused
- * ID. If the vote lost, an absent member may have the winning write under the original dot, and merging two writes with
- * one dot would drop both.
+ * ID. Suppose that write A lost against write B, which has the same dot and is only on an absent member. If A kept
+ * that dot, the merge after the member's return would drop both A and B.
  */
 export function withVote(replicated: SiblingSet, voted: SiblingSet, store: StoreId): SiblingSet {
   const isUnseen = (dot: Dot): boolean => dot.count > (replicated.seen.get(dot.store) ?? 0)
