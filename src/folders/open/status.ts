@@ -6,25 +6,12 @@ import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { folderLimits } from '../limits.ts'
 import type { Change } from '../map/changes.ts'
-import { wantedBetween } from '../map/differences.ts'
 import { changesIn, copiesIn } from '../map/history.ts'
-import { includes } from '../map/join.ts'
-import type { Directory } from '../map/types.ts'
 import type { Head } from '../registry/records.ts'
-import { readState } from '../state/state.ts'
 import type { DiskStatus, FolderMode, Problem } from '../types.ts'
+import { type Behind, machinesBehind } from './behind.ts'
 import { heldProblems, heldSummary } from './held-text.ts'
 import type { OpenFolder } from './open-folder.ts'
-
-export interface Behind {
-  machine: string
-  /** Undefined for this machine. */
-  peer: PeerId | undefined
-  /** The number of files that the machine lacks; undefined if that is not known. */
-  files: number | undefined
-  bytes: number | undefined
-  why: string
-}
 
 export interface FolderStatus {
   name: string
@@ -55,13 +42,12 @@ const unknownFolderText =
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
   const { state, disk, options: folderOptions } = folder
+
+  // Merge the S3 writes that this machine has forwarded to another one, so that the status includes them.
   await folder.lag.end(options.signal)
 
-  // A machine may delay its latest head, so if one seems behind, ask all to publish theirs first. Versions of potluck
-  // whose heads lack `acceptsPushes` never delay them.
-  const mayBeWithheld = ({ peer, root, acceptsPushes }: Head): boolean =>
-    acceptsPushes !== undefined && !root.equals(state.cid) && !folder.isAway(peer)
-  if (folder.others.some(mayBeWithheld)) await folder.replication.requestCheckpoint(options)
+  // If a machine may only seem to be behind, ask all machines to publish their latest heads first.
+  if (folder.others.some((head) => mayBeDelayed(head, folder))) await folder.replication.requestCheckpoint(options)
 
   // Leave out the machines that have the folder open without a directory.
   const others = folder.others.filter(({ keeps }) => keeps !== 'nothing')
@@ -93,19 +79,11 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   }
 }
 
-/** The machines that lack something, beginning with this one. */
-async function machinesBehind(
-  folder: OpenFolder,
-  { others, diskStatus }: { others: readonly Head[]; diskStatus: DiskStatus },
-  options: Abortable,
-): Promise<Behind[]> {
-  const here = behindHere(folder, diskStatus)
-  const behind = here ? [here] : []
-  for (const head of others) {
-    const there = await behindOf(folder, head, options)
-    if (there) behind.push(there)
-  }
-  return behind
+/** True if the head differs from this machine's state, and its machine may have a newer one that it has not published. */
+function mayBeDelayed({ peer, root, acceptsPushes }: Head, folder: OpenFolder): boolean {
+  // Releases before 0.4.0 never delay their heads. They are recognized by the missing field.
+  const isOldRelease = acceptsPushes === undefined
+  return !isOldRelease && !root.equals(folder.state.cid) && !folder.isAway(peer)
 }
 
 function holdersOf({ options, self }: OpenFolder, others: readonly Head[], behind: readonly Behind[]): PeerId[] {
@@ -128,9 +106,13 @@ function syncStateOf(
   disk: DiskStatus,
   { isAnyBehind, hasConflicts }: { isAnyBehind: boolean; hasConflicts: boolean },
 ): FolderStatus['state'] {
-  if (disk.state === 'paused' || disk.failure !== undefined || isKnown === false) return 'paused'
-  if (isAnyBehind || disk.pending || disk.deselecting) return 'syncing'
-  if (hasConflicts || disk.held) return 'conflicts'
+  // `isKnown` is undefined until the cluster has been asked.
+  const isUnknownToCluster = isKnown === false
+  if (disk.state === 'paused' || disk.failure !== undefined || isUnknownToCluster) return 'paused'
+
+  const { pending: unsharedChanges, deselecting: filesToRemove, held: filesAwaitingUser } = disk
+  if (isAnyBehind || unsharedChanges || filesToRemove) return 'syncing'
+  if (hasConflicts || filesAwaitingUser) return 'conflicts'
   return 'in step'
 }
 
@@ -142,77 +124,4 @@ function reasonOf({ isKnown, options }: OpenFolder, disk: DiskStatus): string | 
   if (disk.isDeleting) return 'files were deleted here; the deletions are shared once no more files are being deleted'
   if (disk.pending) return 'files that changed here are still being written or read'
   return disk.held && heldSummary(options.name, disk.held)
-}
-
-/** What this machine lacks. Undefined if it lacks nothing. */
-function behindHere({ state, options }: OpenFolder, disk: DiskStatus): Behind | undefined {
-  // Without a directory, this machine needs files only if the user has selected some (`only`).
-  const hasDirectory = options.path !== undefined
-  if (!hasDirectory && !options.only) return undefined
-
-  const here = { machine: 'this machine', peer: undefined }
-  if (options.isPaused) return { ...here, files: undefined, bytes: undefined, why: 'it is paused' }
-
-  const { files, bytes, why } = disk.missing
-  if (!hasDirectory) {
-    if (files === 0 && !disk.isWriting) return undefined
-    return { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
-  }
-
-  // Count this machine as behind until the scan ends, since any file may have changed while the peer was stopped.
-  if (disk.state === 'scanning') return { ...here, files, bytes, why: 'its directory is being scanned' }
-
-  // `root` is the CID of the present state, and `done` that of the last state that was written to the directory.
-  const hasNoState = state.root === ''
-  const isWritten = hasNoState || options.mode === 'send' || state.done === state.root
-  if (files === 0 && isWritten) return undefined
-
-  const usualReason = disk.state === 'paused' ? 'it is paused' : 'files are being written to its directory'
-  return { ...here, files, bytes, why: why ?? usualReason }
-}
-
-/** What the machine that published `head` lacks. Undefined if it lacks nothing, or if no comparison is allowed. */
-async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Promise<Behind | undefined> {
-  const { state } = folder
-  const { machine, peer, root, files, bytes, why, trouble } = head
-  if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
-
-  // The machine that pushed the latest edits has the present state, even if its head does not say so yet.
-  const hasPresentState = root.toString() === state.root || peer === folder.replication.pushes.author
-  if (hasPresentState)
-    return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing the files to its disk' } : undefined
-
-  // Comparing would fetch the other machine's state, which a paused or revoked folder must not do.
-  if (folder.options.isPaused || folder.access === 'none') return undefined
-
-  try {
-    // Throws if that state was found to be invalid.
-    state.remote.requireSound(root)
-    const theirs = await readState(state.reader, root, options)
-    // Compare writes, not CIDs: machines with different software or clocks may keep different earlier versions.
-    const hasSameWrites = includes(theirs, state.state) && includes(state.state, theirs)
-    if (hasSameWrites && files === 0) return undefined
-
-    const lacking = await filesLackingIn(state, theirs.top)
-    const usualReason = folder.isAway(peer)
-      ? 'it is offline, and has not received the latest changes yet'
-      : 'it has not received the latest changes yet'
-    return { machine, peer, ...lacking, why: why ?? usualReason }
-  } catch {
-    options.signal?.throwIfAborted()
-    return { machine, peer, files: undefined, bytes: undefined, why: why ?? 'its state is not known here' }
-  }
-}
-
-async function filesLackingIn(
-  { nodes, state }: OpenFolder['state'],
-  theirs: Directory | undefined,
-): Promise<{ files: number; bytes: number }> {
-  const lacking = { files: 0, bytes: 0 }
-  for await (const { item } of wantedBetween(nodes, theirs, state.top)) {
-    if (item?.type === 'folder') continue
-    lacking.files++
-    lacking.bytes += item?.sizeBytes ?? 0
-  }
-  return lacking
 }

@@ -8,7 +8,7 @@ import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
 import { includes as includesState } from '../map/join.ts'
 import { Nodes } from '../map/nodes.ts'
-import { idOf, withEntries, withoutEntries } from '../map/snapshots.ts'
+import { idOf, withoutEntries as withoutSnapshots, withEntries as withSnapshots } from '../map/snapshots.ts'
 import { withBucket } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
 import { readState } from '../state/state.ts'
@@ -25,6 +25,7 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
 
   return {
     compaction: { table, key: compactionKey(id) },
+    // Remembers that an admin has removed versions on purpose, so that their space may be freed at once.
     purge: new ReleaseIntent(deps, id),
     legacy: legacyHooksOf(folder, deps),
     locks: {
@@ -35,18 +36,11 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
     },
     copies,
     basisOf,
-    includes(state: State, basis) {
-      try {
-        // The basis is empty if the group's manifest was lost.
-        return basis.length === 0 || includesState(state, decodeState(basis))
-      } catch {
-        return false
-      }
-    },
+    includes: includesBasis,
     async hasDropped(state: State, before, options) {
       const earlier = await readState(store, before, options)
       const keptSnapshotIds = new Set(state.snapshots?.map(idOf))
-      const droppedSnapshots = withoutEntries(earlier, keptSnapshotIds).snapshots
+      const droppedSnapshots = withoutSnapshots(earlier, keptSnapshotIds).snapshots
       if (droppedSnapshots) return true
 
       // With the states in this order, the walk yields the contents that only `earlier` has. One is enough.
@@ -54,10 +48,9 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
       return false
     },
     async restore(options) {
-      // `lacksId` is true if the folder has ended, and undefined if too few members answered to tell.
-      const lacksId = await records.lacksId(folder.options.name, id, options)
-      const isKnownToExist = lacksId === false
-      if (!isKnownToExist) return
+      const hasEnded = await records.lacksId(folder.options.name, id, options)
+      const didTooFewAnswer = hasEnded === undefined
+      if (hasEnded || didTooFewAnswer) return
 
       for (const folderId of folder.ids) await pins.pool.restore(folderId, options)
     },
@@ -67,7 +60,18 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
 
 /** A group's *basis* identifies the state that the group was made for. It is that state without snapshots and trees. */
 function basisOf(state: State): Uint8Array {
-  const withoutSnapshots = withEntries(state, [])
-  const withoutBucketTree = withBucket(withoutSnapshots, undefined)
-  return encodeState({ ...withoutBucketTree, top: undefined })
+  const bare = withBucket(withSnapshots(state, []), undefined)
+  return encodeState({ ...bare, top: undefined })
+}
+
+/** True if `state` has every change of the state that `basis` identifies. False if the basis cannot be decoded. */
+function includesBasis(state: State, basis: Uint8Array): boolean {
+  // The basis is empty if the group's manifest was lost. There is then nothing to compare with.
+  if (basis.length === 0) return true
+
+  try {
+    return includesState(state, decodeState(basis))
+  } catch {
+    return false
+  }
 }

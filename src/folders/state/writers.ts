@@ -29,21 +29,27 @@ interface WritersDeps {
 
 type Identity = Pick<OpenFolderOptions, 'writer' | 'author'>
 
-/** Empty: an edit on the disk. `r`: a change that is not on the disk yet, such as a restore. `s`: a draft. */
+/** Empty: an edit on the disk. `r`: a change that is not on the disk yet, such as a restore. `s`: a write to a bucket. */
 export type WriteKind = '' | 'r' | 's'
 
 const tailPattern = /~[\w-]{8}/.source
 const runPattern = /=[\w-]{6}/.source
 const numberPattern = /-\d+/.source
 
-/** Matches all that follows the tail, and captures the run's suffix and the kind. */
+/** Matches all that follows the tail, such as `=b7Tz0wr-2`, and captures the run's suffix and the kind. */
 const afterTail = new RegExp(`^(${runPattern})?([rs]?)(?:${numberPattern})?$`)
+/** Matches `anna~Xy3_k9Qa` and `anna~Xy3_k9Qa=b7Tz0w-2`. */
 const diskEnding = new RegExp(`${tailPattern}(${runPattern})?(${numberPattern})?$`)
+/** Matches `anna~Xy3_k9Qas` and `anna~Xy3_k9Qa=b7Tz0ws-2`. */
 const commitEnding = new RegExp(`${tailPattern}(${runPattern})?s(${numberPattern})?$`)
+/** Matches any ID that ends like `r` or `r-2`. */
 const restoreEnding = new RegExp(`r(${numberPattern})?$`)
 
 /** The tail of this machine's IDs. `author` replaces `writer` if it is set, as after restoring the home directory. */
-const tailOf = ({ writer, author = writer }: Identity): string => author.replace(/^.*~/, '~')
+function tailOf({ writer, author }: Identity): string {
+  const id = author === undefined ? writer : author
+  return id.replace(/^.*~/, '~')
+}
 
 /** Extracts the run's suffix and the `WriteKind` from a writer ID. Undefined for another machine's ID. */
 function parseWriter(identity: Identity, writer: string): { run: string; kind: string } | undefined {
@@ -58,7 +64,7 @@ function parseWriter(identity: Identity, writer: string): { run: string; kind: s
   return { run, kind }
 }
 
-/** True if the dot belongs to any machine's commit: a write to a bucket, which began as a draft. */
+/** True if the dot belongs to a *commit*, a write to an S3 bucket, by any machine. */
 export function isCommit({ writer }: Dot): boolean {
   return commitEnding.test(writer)
 }
@@ -105,14 +111,18 @@ export class Writers {
     this.#clockJumps = new SleepWatch(deps.clock, folderLimits.writerJumpMs)
   }
 
-  /** True if the next write needs no run's suffix. Reading this also notices clock jumps, which end a confirmation. */
+  /** True if the next write needs no run's suffix. */
   get isConfirmed(): boolean {
-    // After a jump of the clock the machine may have been resumed from a snapshot, so this counts as a new run.
-    if (this.#clockJumps.take()) {
-      this.#isConfirmed = false
-      this.#runSuffix = undefined
-    }
+    this.#startNewRunIfClockJumped()
     return this.#isConfirmed
+  }
+
+  /** After a jump of the clock the machine may have been resumed from a snapshot, which is a rollback too. */
+  #startNewRunIfClockJumped(): void {
+    if (!this.#clockJumps.take()) return
+
+    this.#isConfirmed = false
+    this.#runSuffix = undefined
   }
 
   /** Call when the state includes every write of this machine that any member has. */
@@ -180,7 +190,7 @@ export function writerOf(
 ): Omit<Author, 'nowMs'> {
   if (!writers) return { writer: unusedWriter(vector, writer + kind) }
 
-  // An edit on the disk also gets the means to recognize this disk's earlier writes.
+  // An edit on the disk uses `disk.isFromDisk` to recognize this disk's own writes, also under earlier IDs.
   const isDiskEdit = kind === ''
   return { writer: writers.next(vector, kind), disk: isDiskEdit ? writers : undefined }
 }

@@ -23,15 +23,21 @@ export interface SharedVersion {
   readonly dot: Dot
   /** The version that this one overwrote on the writing machine's disk. */
   readonly replaced: SharedVersion | undefined
-  /** The timestamp just after the write. Infinite if the machine's clock jumped during the write. */
+  wasRolledBack: boolean
+
+  // Timestamps, by the machines' clocks
+
+  /** Just after the write. Infinite if the machine's clock jumped during the write. */
   readonly atMs: number
-  /** The real times of the first and the last change that may have ended this version. */
-  endedMs?: { first: number; last: number }
   /** The earliest timestamp of a change that may have ended this version. Infinite until there is one. */
   untilMs: number
   /** The latest timestamp among this version's write and the changes that may have ended it. */
   latestTimestampMs: number
-  wasRolledBack: boolean
+
+  // Real times
+
+  /** The first and the last change that may have ended this version. */
+  endedMs?: { first: number; last: number }
 }
 
 export interface Moment {
@@ -86,12 +92,13 @@ export class VersionRecord {
     })
   }
 
-  /** The versions named by a file's tag, the string that lists the dots of its writes. */
+  /** Returns the versions named by a file's tag, the string that lists the dots of its writes. */
   tagged(tag: string | undefined): SharedVersion[] {
     const dots = tag === undefined ? undefined : parseTag(tag).dots
     return this.all.filter(({ dot }) => dots?.has(keyOfDot(dot)))
   }
 
+  /** Records that a restore may have created this number of versions at a path. */
   restored(path: string, entries: number): void {
     this.#restoredCounts.set(path, (this.#restoredCounts.get(path) ?? 0) + entries)
   }
@@ -122,16 +129,17 @@ export class VersionRecord {
   }
 
   /** Counts the other ended versions of the same path that thinning may regard as more recent than `version`. */
-  #countMoreRecent(version: SharedVersion, firstEndedMs: number): number {
-    // The newest version does not descend from one that has lost a conflict, for example. Such a version may also be
-    // ranked by timestamps, which can contradict the real order.
-    const isOnSideBranch = !this.#isAncestorOfNewest(version)
+  #countMoreRecent(version: SharedVersion, firstEndedRealMs: number): number {
+    // If A was overwritten by B, and B by the newest version, then their order is certain. A version outside that chain,
+    // such as the loser of a conflict, may instead be ranked by timestamps, which can contradict the real order.
+    const mayBeRankedByTimestamps = !this.#isAncestorOfNewest(version)
 
-    const mayBeMoreRecent = ({ endedMs, latestTimestampMs }: SharedVersion): boolean => {
-      if (!endedMs) return false
-      if (endedMs.last >= firstEndedMs) return true
+    const mayBeMoreRecent = (other: SharedVersion): boolean => {
+      if (!other.endedMs) return false
 
-      return isOnSideBranch && latestTimestampMs >= version.untilMs
+      const mayHaveEndedLater = other.endedMs.last >= firstEndedRealMs
+      const hasLaterTimestamp = other.latestTimestampMs >= version.untilMs
+      return mayHaveEndedLater || (mayBeRankedByTimestamps && hasLaterTimestamp)
     }
 
     const others = this.all.filter((other) => other !== version && other.path === version.path)
