@@ -1,7 +1,6 @@
 // Folders as buckets of objects. Each write is a *commit*: a change that has a majority of its wanted copies. It is
 // checked against the state that it is committed on. *Annotations* are an object's tags, retention and legal hold.
 
-import { sameBytes } from '../../base/bytes.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
 import {
@@ -13,34 +12,20 @@ import {
   withDefault,
 } from '../../folders/bucket/lock-rules.ts'
 import { configurationOf, documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
-import type { KeyVersion } from '../../folders/bucket/version-type.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { settingsKey } from '../../folders/commits/register.ts'
 import { FoldersError } from '../../folders/errors.ts'
-import { requireOutsideRules } from '../../folders/ignore/protection.ts'
-import { fileTimeOf } from '../../folders/map/dates.ts'
 import type { State } from '../../folders/map/types.ts'
-import { pathOfKey } from '../../folders/objects/keys.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { DraftPut } from '../../folders/state/draft.ts'
-import { requireDepth } from '../../folders/state/move.ts'
 import type { Grant } from '../access-keys/record.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { appendOnly, displaces, isResticLock } from './append-only.ts'
 import { BucketReads } from './bucket-reads.ts'
 import { ForwardedWrite } from './forwarding.ts'
-import type {
-  Annotations,
-  Bucket,
-  BucketOptions,
-  BucketSettings,
-  Buckets,
-  DeleteMarker,
-  Ingested,
-  ObjectInfo,
-  ObjectWrite,
-} from './objects.ts'
+import type { Bucket, BucketOptions, Buckets, DeleteMarker, ObjectInfo, ObjectWrite } from './objects.ts'
+import { fileItemOf, hasContentOf, hasLock, hasLocksOf, requireKey, requireLockEnabled } from './write-rules.ts'
 
 interface Served {
   open(...given: Parameters<Buckets['open']>): Promise<OpenFolder>
@@ -54,8 +39,9 @@ export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
 
       const online = needOnline()
       // S3 needs every member to run a recent version of potluck. Ask the members only if that is not known already.
-      const isKnownToBeSupported = folder.state.mayUpgrade()
-      const mayHaveOutdatedMember = !isKnownToBeSupported && folder.replication.upgrades.mayLackGroups
+      // It is known if they all read the folder's newer format, or if they all support replication in groups.
+      const allReadNewerFormat = folder.state.mayUpgrade()
+      const mayHaveOutdatedMember = !allReadNewerFormat && folder.replication.upgrades.mayLackGroups
       if (mayHaveOutdatedMember) await online.components.pins.requireUpgraded('S3', { signal })
 
       return new FolderBucket(online, folder, grant, options)
@@ -84,14 +70,17 @@ export class FolderBucket extends BucketReads implements Bucket {
     const forwardResult = await forwardedWrite.send(this.signal)
     if (!forwardResult) return await this.writeHere(write)
 
-    // Another member has committed the write. If it has the same bucket settings as this one, later reads in this
-    // request need not synchronize them again (`isSynced`).
+    // Another member has committed the write. `isSynced` tells `BucketReads` that this machine has the bucket's latest
+    // settings, so that later reads in this request need not fetch them. That holds if both members have the same.
     const ownConfiguration = await configurationOf(this.nodes, this.folder.state.state)
     this.isSynced = forwardResult.configuration === ownConfiguration
     return forwardResult.latest
   }
 
-  /** Commits the write on this member. `forwarded` is set if another member has sent it here. */
+  /**
+   * Commits the write on this member. A write without an `object` deletes the key. `forwarded` is set if another member
+   * has sent the write here.
+   */
   async writeHere({ key, object, check }: ObjectWrite, forwarded?: Change['forwarded']): ReturnType<Bucket['write']> {
     const { annotations = {} } = object ?? {}
     const item = object && fileItemOf(object)
@@ -101,7 +90,8 @@ export class FolderBucket extends BucketReads implements Bucket {
       const { current, settings } = versions
       check?.(current && (infoOf(current) as ObjectInfo))
 
-      if (item && this.#grant.isAppendOnly && (await displaces(this.nodes, state, versions))) {
+      const mustNotReplace = item !== undefined && this.#grant.isAppendOnly
+      if (mustNotReplace && (await displaces(this.nodes, state, versions))) {
         // Accept an identical write as a no-op: a client retries a request whose response it did not get.
         if (current && hasContentOf(current, item) && hasLocksOf(current, annotations)) return []
         throw appendOnly('replace an object')
@@ -125,12 +115,12 @@ export class FolderBucket extends BucketReads implements Bucket {
     await this.#change({ key, content: undefined }, async (versions) => {
       const version = await versions.find(versionId)
       const targetsCurrent = versionId === undefined || versionId === 'null'
-      if (!version && !versions.settings.versioning && !targetsCurrent)
+      const isUnknownEarlierVersion = !version && !targetsCurrent
+      if (isUnknownEarlierVersion && !versions.settings.versioning)
         throw new FoldersError('BUCKET_STATE', 'without versioning, only the current version can be deleted')
 
       deleted = version && infoOf(version)
-      const deletedObject = deleted && 'cid' in deleted ? deleted : undefined
-      check?.(deletedObject)
+      check?.(unlessDeleteMarker(deleted))
 
       if (!version) return []
 
@@ -169,7 +159,8 @@ export class FolderBucket extends BucketReads implements Bucket {
   requireLockable: Bucket['requireLockable'] = async (annotations) => {
     if (!hasLock(annotations)) return
     requireLockEnabled(await this.settings(), annotations)
-    // Called only for its checks: it throws if the lock is invalid.
+
+    // Apply the lock to an object without annotations, only because that throws if the lock is invalid.
     annotated(unannotated, annotations, this.#lockContext())
   }
 
@@ -224,42 +215,6 @@ export class FolderBucket extends BucketReads implements Bucket {
   }
 }
 
-function fileItemOf({ content, extension, mtimeMs }: NonNullable<ObjectWrite['object']>) {
-  const { cid, sizeBytes, dagBytes } = content
-  return { type: 'file' as const, cid, sizeBytes, dagBytes, mode: 0o644, extension, mtimeMs: fileTimeOf(mtimeMs) }
-}
-
-function requireKey(key: string, content: Change['content']): void {
-  if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `an object key must have between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`,
-    )
-
-  const names = pathOfKey(key)
-  requireOutsideRules(names)
-  if (content) requireDepth(names.length)
-}
-
-function hasContentOf(
-  version: KeyVersion,
-  { cid, extension }: Pick<Ingested, 'cid'> & { extension: Uint8Array },
-): boolean {
-  if (!version.content.cid.equals(cid) || !version.extension) return false
-
-  return sameBytes(version.extension, extension)
-}
-
-/** True if the version is locked at least as the request asks. */
-function hasLocksOf(version: KeyVersion, { retention, hold }: Annotations): boolean {
-  const own = version.retention
-  const isRetained = !retention || (own?.mode === retention.mode && own.untilMs >= retention.untilMs)
-  return isRetained && (hold !== 'ON' || version.hold === 'ON')
-}
-
-const hasLock = ({ retention, hold }: Annotations): boolean => retention !== undefined || hold !== undefined
-
-function requireLockEnabled(settings: BucketSettings, annotations: Annotations): void {
-  if (hasLock(annotations) && !settings.hasLock)
-    throw new NodeError('REQUEST_INVALID', 'Object Lock is not enabled for this bucket')
+function unlessDeleteMarker(info: ObjectInfo | DeleteMarker | undefined): ObjectInfo | undefined {
+  return info && 'cid' in info ? info : undefined
 }

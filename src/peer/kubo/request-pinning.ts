@@ -1,10 +1,9 @@
-// Carries out the requests of the Pinning Service API. An *API request* keeps its content in one of two ways:
+// Carries out the requests of the Pinning Service API: keeps their content, releases it, and reports their status.
 //
-// - On a member of a cluster, it adds a *pin request* to the cluster's pin of that content. The pin request is tagged
-//   with the API request's ID, so that removing the API request ends only that one.
-// - Outside a cluster, it makes the *named root* `request/ID`, an entry in the local store that protects the blocks.
-//
-// `store.pins` is local. Its `keep`, `kept` and `release` work on named roots, and its `get` finds an ordinary pin.
+// - In a cluster, a request pins its content with its own ID as the tag. Unpinning with that tag leaves the content
+//   pinned for everyone else who has pinned it.
+// - Outside a cluster, the local store protects the content from garbage collection under the name `request/ID`. Such
+//   a *named root* is separate from the user's ordinary pins.
 import { CID } from 'multiformats/cid'
 import type { Lease } from '../../core/ports.ts'
 import { clusterPins, holdersPossible, pinContent } from '../operations/pins.ts'
@@ -15,7 +14,7 @@ import type { ServiceRequest, Verdict } from './request-record.ts'
 
 const rootPrefix = 'request/'
 
-/** Fetches the content and writes the cluster pin request. Idempotent. */
+/** Fetches the content and keeps it. Idempotent. */
 export async function keepRequested(deps: RpcDeps, request: ServiceRequest, signal: AbortSignal): Promise<void> {
   const online = deps.needOnline()
   refuseOnStorage(online)
@@ -31,13 +30,13 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
     return await online.components.announcer.announce(root)
   }
 
-  // Content that the user pinned while no peer ran has no pin request yet. Add one, or removing this API request would
-  // unpin it.
+  // The cluster does not know yet of content that the user pinned while no peer ran. Pin it on the user's behalf too,
+  // or releasing this request would unpin it. Skip that if the local copy is only left over from a removed pin.
   const isClusterPin = (await cluster.status(root, { signal })) !== undefined
   const isPinnedOnlyHere = !isClusterPin && online.components.roots.has(root)
   if (isPinnedOnlyHere) {
-    const isRemoved = await cluster.isRemoved(root, { signal })
-    if (!isRemoved) await pinContent(pinningDeps, root, {}, { signal })
+    const isLeftOver = await cluster.isRemoved(root, { signal })
+    if (!isLeftOver) await pinContent(pinningDeps, root, {}, { signal })
   }
 
   // An existing pin keeps its label.
@@ -79,7 +78,7 @@ async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promis
   return (status?.held ?? 0) > 0
 }
 
-/** Ends the cluster pin request, or releases the named root, that was made for this API request. */
+/** Undoes `keepRequested`. */
 export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<void> {
   const root = CID.parse(pin.cid)
   const local = deps.store.pins
@@ -89,8 +88,9 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
   if (!local.kept(rootName)) return
   await local.release([rootName], { kind: 'withdrawn' })
 
-  // Go on announcing the content if an ordinary pin or another API request keeps it.
-  if (local.get(root)) return
+  // Go on announcing the content if the user or another request still keeps it.
+  const ordinaryPin = local.get(root)
+  if (ordinaryPin) return
   const keepsSameContent = (name: string) => local.kept(name)?.toV1().equals(root.toV1())
   if (local.names(rootPrefix).some(keepsSameContent)) return
 
@@ -114,17 +114,18 @@ export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, 
   const cluster = clusterPins(pinningDeps)
   const info = await cluster?.status(root, { signal })
   if (info) {
-    const possible = holdersPossible(pinningDeps, undefined)
+    const excludedMember = undefined
+    const possible = holdersPossible(pinningDeps, excludedMember)
     const wanted = Math.max(1, Math.min(info.copies, possible))
     const details = `${info.held} of ${wanted} copies are proven`
     if (info.held >= wanted) return { status: 'pinned', details }
     return { status: 'pinning', details: info.why ? `${details}; ${info.why}` : details }
   }
 
-  // The cluster reports no such pin. That is taken as temporary if the content is still pinned here and not removed.
-  const isPinnedHere = cluster && deps.store.pins.get(root)
-  const isGone = !isPinnedHere || (await cluster.isRemoved(root, { signal }))
-  if (isGone) return { status: 'failed', details: 'the cluster no longer has this pin' }
+  // The cluster reports no such pin. That is temporary only if this machine still has a pin that nobody has removed.
+  const gone: Verdict = { status: 'failed', details: 'the cluster no longer has this pin' }
+  if (!cluster || !deps.store.pins.get(root)) return gone
+  if (await cluster.isRemoved(root, { signal })) return gone
 
   return { status: 'pinning', details: 'the members that track this pin do not answer' }
 }

@@ -8,18 +8,13 @@ import { useIsConnected } from '../live.js'
 import { load } from '../peer.js'
 import { Icon } from './icon.js'
 import { cachedThumbnail } from './thumbnail-cache.js'
+import { enqueue, release } from './thumbnail-queue.js'
 
 /** @typedef {import('../../../api/folder-files.ts').FolderEntry} Entry */
 /** @typedef {{ name: string, path: string[], entry: Entry }} Place */
 
-const loadingMax = 4
 /** Pauses before the retries of one thumbnail. */
 const retryPausesMs = [1, 2, 5, 15, 30, 60, 60, 120, 300].map((seconds) => seconds * 1000)
-// The queue of loads. Each is identified by the function that starts it, and keeps its slot until it is released.
-/** @type {Set<() => void>} */
-const waitingLoads = new Set()
-/** @type {Set<() => void>} */
-const runningLoads = new Set()
 
 /** @param {string} name */
 export const mayHaveThumbnail = (name) => /\.(jpe?g|png|gif|webp|avif|tiff?|hei[cf])$/i.test(name)
@@ -75,21 +70,24 @@ export function QueuedImage({ src, alt, fallback }) {
 function queueLoad(element, src, onEnd) {
   const controller = new AbortController()
   const show = (/** @type {string} */ address) => element.setAttribute('src', address)
+  // Report a failure of the cache like any failed image, which leads to `onerror` below.
   const fail = () => {
     if (!controller.signal.aborted) element.dispatchEvent(new Event('error'))
   }
   const start = () => {
+    // Chrome disables its HTTP cache after a certificate warning, so the page has a cache of its own for HTTPS.
     if (location.protocol === 'https:') cachedThumbnail(src, controller.signal).then(show, fail)
     else show(src)
   }
+  const imageLoad = { start }
   const finish = (/** @type {'loaded' | 'failed'} */ outcome) => {
     onEnd(outcome)
-    release(start)
+    release(imageLoad)
   }
 
   element.onload = () => finish('loaded')
   element.onerror = () => finish('failed')
-  enqueue(start)
+  enqueue(imageLoad)
 
   return () => {
     element.onload = null
@@ -98,7 +96,7 @@ function queueLoad(element, src, onEnd) {
     URL.revokeObjectURL(element.src)
     // This cancels the request.
     element.removeAttribute('src')
-    release(start)
+    release(imageLoad)
   }
 }
 
@@ -119,41 +117,22 @@ function useRetry(src, hasFailed, onAvailable) {
 
     const controller = new AbortController()
     const start = async () => {
-      const failure = await load(src, { most: 1, signal: controller.signal }).then(onAvailable, (error) => error)
+      const firstByte = load(src, { most: 1, signal: controller.signal })
+      // Undefined if the thumbnail is available.
+      const failure = await firstByte.then(onAvailable, (error) => error)
       if (controller.signal.aborted) return
 
       const isFinal = failure?.code === 'NO_THUMBNAIL'
       setRetries(isFinal ? retryPausesMs.length : retries + 1)
     }
-    const cancel = after(pauseMs, () => enqueue(start))
+    const retry = { start }
+    const cancel = after(pauseMs, () => enqueue(retry))
 
+    // This cleanup also frees the slot of a finished retry, because each retry changes `hasFailed` or `retries`.
     return () => {
       cancel()
       controller.abort()
-      release(start)
+      release(retry)
     }
   }, [hasFailed, isConnected, retries])
-}
-
-/** @param {() => void} start */
-function enqueue(start) {
-  waitingLoads.add(start)
-  startWaitingLoads()
-}
-
-/** @param {() => void} start */
-function release(start) {
-  waitingLoads.delete(start)
-  runningLoads.delete(start)
-  // Deferred, so that removing many tiles at once starts no requests for tiles that are about to be removed.
-  queueMicrotask(startWaitingLoads)
-}
-
-function startWaitingLoads() {
-  for (const start of waitingLoads) {
-    if (runningLoads.size >= loadingMax) return
-    waitingLoads.delete(start)
-    runningLoads.add(start)
-    start()
-  }
 }
