@@ -6,7 +6,7 @@ import type { DirectoriesDeps } from './directories.ts'
 import type { Author } from './edits.ts'
 import type { Nodes } from './nodes.ts'
 import { type Shown, shownIn } from './shown.ts'
-import { editAndFollow } from './stranded.ts'
+import { editAndFollow, type Mover } from './stranded.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, State } from './types.ts'
 
@@ -54,17 +54,22 @@ export async function putTagged(
     return { path, before: tagToReplace(before, shown.get(path)), now: item, copyOfMs, from, isDistinct }
   })
 
-  // An edit normally also replaces what its author has written since `before`. An exact one must not, so its author
-  // recognizes no write as its own.
-  const editor = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
-  // The mover is the author of the moves that take an exact put to the new name of a renamed file.
-  const mover = author.isExact ? () => author : undefined
-  // If the puts move a directory away and replace it, other machines' edits of its files move with it. Files that they
-  // have added would move too if they were "unwritten", but a mount has already shown them at this path, so they stay.
+  const { editor, mover } = rolesOf(author)
+  // If the puts replace a directory, the files that other machines have added to it stay at their paths, because a
+  // mount has already shown them there. Only paths that count as unwritten would follow the old directory.
   const isUnwritten = () => false
 
   const edited = await editAndFollow(deps, state, edits, { author: editor, mover, isUnwritten })
   return { state: edited.state, result: edited.tags, items: puts.map(({ item }) => item) }
+}
+
+/** The author of the edits, and the author (if any) of the moves that take an edit to a renamed file's new name. */
+function rolesOf(author: Author & PutOptions): { editor: Author; mover: Mover } {
+  if (!author.isExact) return { editor: author, mover: undefined }
+
+  // An edit normally also replaces the later writes that came from its author's disk. An exact one recognizes none.
+  const diskWithoutWrites = { isFromDisk: () => false }
+  return { editor: { ...author, disk: diskWithoutWrites }, mover: () => author }
 }
 
 /** Resolves `Put.before`, given the item that is visible at the path. Undefined if the put replaces nothing. */
@@ -75,8 +80,8 @@ function tagToReplace(before: Put['before'], visible: Shown | undefined): string
 }
 
 /**
- * The visible items of a directory, sorted by name, except that conflict copies come last unless the map stores them
- * under their own names. Undefined if the map has nothing below the path.
+ * The visible items of a directory, sorted by name. Conflict copies that have no row of their own come last. Undefined
+ * if the map has nothing below the path.
  */
 export async function listShown(
   nodes: Nodes,
@@ -84,8 +89,9 @@ export async function listShown(
   names: readonly string[],
 ): Promise<Shown[] | undefined> {
   const isTop = names.length === 0
-  const shown = isTop ? undefined : await nodes.shownAt(top, names)
-  const directory = isTop ? top : shown?.below
-  if (!directory) return isTop ? [] : undefined
+  if (isTop && !top) return []
+
+  const directory = isTop ? top : (await nodes.shownAt(top, names))?.below
+  if (!directory) return undefined
   return shownIn(await nodes.rows(directory.names))
 }

@@ -1,9 +1,9 @@
 // Finds the rows that decide what is shown under given names, without reading the whole directory. A directory has one
 // row for each name, and a row with several contents is shown as its own name plus conflict copies.
 //
-// A conflict copy takes the first free name of three that are derived from its row's name. So a row interacts only with
-// those names and with the rows that compete for them. Applied to the rows found here, `shownIn` gives the same result
-// as for the whole directory.
+// A conflict copy takes the first free name of three that are derived from its row's name. For example, the row `a.txt`
+// may also be shown as `a (conflict of ben, …).txt`, unless another row has that name. Such rows are *entangled*, and
+// must be loaded together. Applied to the rows found here, `shownIn` gives the same result as for the whole directory.
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../base/lru.ts'
 import { mayBeCopyName, mayBeShortened, rowsBehind } from './conflict-names.ts'
@@ -72,14 +72,8 @@ export class RelatedRows {
     }
     if (entangled.length === 0) return
 
-    // The others need all the rows that they compete with.
     const rowsByTree = await this.#load([before, now], entangled)
-
-    // Loading may also return rows that interact with no other. Leave them out: if they differ, they were yielded
-    // above.
-    const entangledRows = rowsByTree.flat().filter((row) => isEntangled(...row))
-    const entangledNames = new Set(entangledRows.map(([name]) => name))
-    const [rowsBefore, rowsNow] = rowsByTree.map((rows) => rows.filter(([name]) => entangledNames.has(name)))
+    const [rowsBefore, rowsNow] = onlyEntangled(rowsByTree)
     yield pairByName(rowsBefore!, rowsNow!)
   }
 
@@ -87,32 +81,27 @@ export class RelatedRows {
    * For each tree, the sorted rows of these names and, transitively, of all names that interact with them in any tree.
    */
   async #load(trees: readonly (Tree | undefined)[], names: Iterable<string>): Promise<NamedRow[][]> {
-    const rowsByTree = trees.map((): NamedRow[] => [])
+    const loads = trees.map((tree) => ({ root: tree?.names, rows: [] as NamedRow[] }))
     const hasConflicts = trees.some(hasConflictCopies)
-    const loaded = new Set<string>()
+    const loadedNames = new Set<string>()
 
     // Each round loads some rows. If they have conflict copies, the next round loads the rows with the copies' names.
     let wanted = new Set(names)
     while (wanted.size > 0) {
       if (hasConflicts) await this.#addCompetitors(trees, wanted)
-      const missing = wanted.difference(loaded)
-      for (const name of missing) loaded.add(name)
+      const newNames = wanted.difference(loadedNames)
+      for (const name of newNames) loadedNames.add(name)
 
-      const copyNames = new Set<string>()
-      for (const [index, rows] of rowsByTree.entries()) {
-        const root = trees[index]?.names
-        for (const row of await this.#source.rowsOf(root, missing)) rows.push(row)
+      for (const { root, rows } of loads) {
+        for (const row of await this.#source.rowsOf(root, newNames)) rows.push(row)
         rows.sort(([a], [b]) => compareTexts(a, b))
-        if (!hasConflicts) continue
-
-        // A name that is shown but has not been loaded is that of a conflict copy.
-        for (const { name } of shownIn(rows)) {
-          if (!loaded.has(name)) copyNames.add(name)
-        }
       }
-      wanted = copyNames
+      if (!hasConflicts) break
+
+      const shownNames = loads.flatMap(({ rows }) => shownIn(rows)).map(({ name }) => name)
+      wanted = new Set(shownNames.filter((name) => !loadedNames.has(name)))
     }
-    return rowsByTree
+    return loads.map(({ rows }) => rows)
   }
 
   /** Adds the names of all rows that may have a conflict copy under one of the names. */
@@ -124,6 +113,7 @@ export class RelatedRows {
       for (const originalName of rowsBehind(name)) names.add(originalName)
       if (hasAddedLongConflicts || !mayBeShortened(name)) continue
 
+      // A shortened name may come from any row with a long name and a conflict. Add all of those, once.
       hasAddedLongConflicts = true
       for (const tree of trees) {
         if (!tree || !hasConflictCopies(tree)) continue
@@ -155,6 +145,13 @@ export class RelatedRows {
 
 function hasConflictCopies(tree: Tree | undefined): boolean {
   return Boolean(tree?.odd)
+}
+
+/** Keeps the names that are entangled in any tree. `changes` has already yielded the differences of the others. */
+function onlyEntangled(rowsByTree: readonly NamedRow[][]): NamedRow[][] {
+  const entangledRows = rowsByTree.flat().filter(([name, row]) => isEntangled(name, row))
+  const entangledNames = new Set(entangledRows.map(([name]) => name))
+  return rowsByTree.map((rows) => rows.filter(([name]) => entangledNames.has(name)))
 }
 
 function pairByName(before: readonly NamedRow[], now: readonly NamedRow[]): ShownChange[] {

@@ -36,6 +36,7 @@ import type { FoldersDeps } from './folders-deps.ts'
 import type { Ended } from './records.ts'
 import { restorableMs } from './trash.ts'
 
+// The stored format calls a closed folder a *left* one.
 const closedFolderShape = row('left folder', {
   id: text('id', limits.folderWriterCharactersMax),
   name: text('name', Number.POSITIVE_INFINITY),
@@ -125,33 +126,49 @@ export class ClosedFolders extends WakeableWorker {
    * 2. After the trash period, the local state is released, if the folder has ended or has a proven copy elsewhere.
    */
   async #release(
-    { id, name, atMs: closedAtMs, hasEnded: hadEnded }: ClosedFolder,
+    { id, name, atMs: closedAtMs, hasEnded: wasRemoved }: ClosedFolder,
     allEnded: () => Promise<Ended[]>,
     options: Abortable,
   ): Promise<void> {
     const { records, pins } = this.#deps
-    // Check again, since a removed folder may have been restored meanwhile. Undefined: too few members answered.
-    const hasEnded = hadEnded && (await records.lacksId(name, id, options))
-    if (hasEnded === undefined) return
+    // Check again, since a removed folder may have been restored meanwhile.
+    const hasEnded = wasRemoved && (await records.lacksId(name, id, options))
+    const haveTooFewAnswered = hasEnded === undefined
+    if (haveTooFewAnswered) return
 
     const endedFolders = hasEnded ? await allEnded() : []
     const removal = endedFolders.find(({ ids }) => ids.includes(id))
-    const isOlderThan = (sinceMs: number, periodMs: number): boolean => sinceMs <= pins.passed.expiredBeforeMs(periodMs)
 
-    // Step 1. A removal can spare the folder for a while (`sparedMs`), during which all copies stay.
-    if (removal?.sparedMs && !isOlderThan(removal.atMs, removal.sparedMs)) return
-
+    // Step 1.
+    if (removal && this.#isSpared(removal)) return
     if (hasEnded) await this.#removeMembersCopies(id, options)
     else await this.#whileClosed(id, () => pins.pool.resign(id, options))
 
-    // Step 2. Wait until neither the closing nor the removal can be undone.
-    if (!isOlderThan(closedAtMs, times.trashMs)) return
-    if (removal && !isOlderThan(removal.atMs, restorableMs(removal))) return
+    // Step 2.
+    if (this.#canBeUndone(closedAtMs, removal)) return
 
     const { rights = equalRights, membership } = this.#deps
     if (removal && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(removal, options)
-    const reason: Reason | undefined = hasEnded ? { kind: 'ended' } : await this.#proofElsewhere(id, name, options)
+    const reason: Reason | undefined = hasEnded
+      ? { kind: 'ended' }
+      : await proofElsewhere(this.#deps, id, name, options)
     if (reason) await this.#whileClosed(id, () => forgetFolder(this.#deps, id, reason))
+  }
+
+  /** A removal can spare the folder for a while, during which all copies stay. */
+  #isSpared({ atMs, sparedMs }: Ended): boolean {
+    if (!sparedMs) return false
+    return !this.#hasPassed(sparedMs, atMs)
+  }
+
+  /** True while the user can still undo the closing, or the removal. */
+  #canBeUndone(closedAtMs: number, removal: Ended | undefined): boolean {
+    if (!this.#hasPassed(times.trashMs, closedAtMs)) return true
+    return removal !== undefined && !this.#hasPassed(restorableMs(removal), removal.atMs)
+  }
+
+  #hasPassed(periodMs: number, sinceMs: number): boolean {
+    return sinceMs <= this.#deps.pins.passed.expiredBeforeMs(periodMs)
   }
 
   /** Unpins the states of an ended folder, and moves its groups to the trash. */
@@ -169,51 +186,57 @@ export class ClosedFolders extends WakeableWorker {
       if (this.#deps.table.get(prefix + id) !== undefined) await work()
     })
   }
+}
 
-  /**
-   * The reason why the local state may be released: it is in fully replicated groups, or another machine has the folder
-   * open and proves a copy. Otherwise undefined.
-   */
-  async #proofElsewhere(id: string, name: string, options: Abortable): Promise<Reason | undefined> {
-    const { store, records, fetcher, membership, pins } = this.#deps
-    const keptRoot = keptState(store.pins, id)
-    if (!keptRoot) return { kind: 'leftover' }
+/**
+ * The reason why the local state may be released: it is in fully replicated groups, or another machine has the folder
+ * open and proves a copy. Otherwise undefined.
+ */
+async function proofElsewhere(
+  deps: FoldersDeps,
+  id: string,
+  name: string,
+  options: Abortable,
+): Promise<Reason | undefined> {
+  const { store, records, fetcher, membership, pins } = deps
+  const keptRoot = keptState(store.pins, id)
+  if (!keptRoot) return { kind: 'leftover' }
 
-    // The groups are the lists of blocks by which the folder is replicated.
-    using set = pins.pool.open(id)
-    await set.refresh(options)
-    const areGroupsProven = await set.makesRedundant(options)
-    const states = await set.states(options)
-    const provenByGroups: Reason = { kind: 'grouped', provers: proversOf(states) }
+  // First, ask whether every group (a list of blocks by which the folder is replicated) has enough proven copies.
+  using set = pins.pool.open(id)
+  await set.refresh(options)
+  const areGroupsProven = await set.makesRedundant(options)
+  const groupStates = await set.states(options)
+  const provenByGroups: Reason = { kind: 'grouped', provers: proversOf(groupStates) }
 
-    // `set.covered` is the last state whose blocks were all found in the groups.
-    if (areGroupsProven && set.covered?.equals(keptRoot)) return provenByGroups
+  // `set.covered` is the last state whose blocks were all found in the groups.
+  if (areGroupsProven && set.covered?.equals(keptRoot)) return provenByGroups
 
-    // Otherwise, look for an online machine whose state includes ours.
-    const ownState = await readState(store, keptRoot, options)
-    const definition = await records.get(name, options)
-    const ids = definition?.ids ?? [id]
-    const reads = await Promise.all(ids.map((id) => records.heads(id, options)))
+  // Otherwise, look for an online machine whose state includes ours.
+  const ownState = await readState(store, keptRoot, options)
+  const definition = await records.get(name, options)
+  const ids = definition?.ids ?? [id]
+  const reads = await Promise.all(ids.map((id) => records.heads(id, options)))
 
-    for (const { peer, root, isWhole } of reads.flatMap(acceptPartial)) {
-      const member = membership.member(peer)
-      // Its state is complete if the machine says so (`isWhole`), or if the proven groups were made for that state.
-      const isInGroups = areGroupsProven && isSubject(states, root)
-      if (peer === membership.self || !member) continue
-      if (!isWhole && !isInGroups) continue
-      if (pins.awayMs(peer) > 0) continue
+  for (const { peer, root, isWhole } of reads.flatMap(acceptPartial)) {
+    const member = membership.member(peer)
+    if (peer === membership.self || !member) continue
 
-      await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
-      const theirState = await readState(session, root, options).catch(
-        logged(this.#deps.log, 'confirm a copy before a deletion', options.signal),
-      )
+    // Its state is complete if the machine says so (`isWhole`), or if the proven groups were made for that state.
+    const isInGroups = areGroupsProven && isSubject(groupStates, root)
+    const isComplete = isWhole || isInGroups
+    if (!isComplete || pins.awayMs(peer) > 0) continue
 
-      // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
-      // required as well.
-      if (!theirState || !includes(theirState, ownState)) continue
-      if (isInGroups) return provenByGroups
-      if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
-    }
-    return undefined
+    await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
+    const theirState = await readState(session, root, options).catch(
+      logged(deps.log, 'confirm a copy before a deletion', options.signal),
+    )
+
+    // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
+    // required as well.
+    if (!theirState || !includes(theirState, ownState)) continue
+    if (isInGroups) return provenByGroups
+    if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
   }
+  return undefined
 }

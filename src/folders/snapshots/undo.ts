@@ -1,19 +1,21 @@
 // Plans the undo of a mass change (a mass deletion or rewrite): a restore from the snapshot of the state before it,
 // which leaves later work, including moves, as it is.
 //
-// A *row* has the current entries (`live`) and the earlier versions (`past`) of one path. A *dot* identifies the write
-// that made an entry, and a version's `by` is the write that ended it. The *extent* of a mass change says until when
-// it lasted (extent.ts).
-import { emptyRow, isSameContent, isSameDot } from '../map/entries.ts'
+// For example, ransomware rewrites `a`, `b` and `c`. The user then renames `b` to `d`, and writes a new `c`. The undo
+// restores `a` in place, restores the old content of `b` at `d` (a *redirect*), and keeps `c`.
+//
+// A *row* has the current entries (`live`) and the earlier versions (`past`) of one path. The *extent* of a mass change
+// says until when it lasted (extent.ts).
+import { emptyRow, isSameContent } from '../map/entries.ts'
 import { withAncestors } from '../map/moved-directories.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { rowsAt } from '../map/paths.ts'
 import type { RestoreStep } from '../map/restore-types.ts'
 import type { Directory, Entry, Row, Snapshot, Version } from '../map/types.ts'
+import { hasOnlyMassContent, isAddedBy, type Span } from './authorship.ts'
 import { type Differing, differingFiles, filesOf } from './compare.ts'
-import { belongsTo, type Extent, extentOf, isRolledBack, isUndo, type MassSnapshot } from './extent.ts'
+import { belongsTo, type Extent, extentOf, isRolledBack, type MassSnapshot } from './extent.ts'
 import { laterMoves } from './later-moves.ts'
-import { massLimits } from './limits.ts'
 import { versionOf } from './losses.ts'
 
 interface Undo {
@@ -23,20 +25,13 @@ interface Undo {
   redirects: Map<string, readonly Entry[]>
   /** Maps old paths to present ones. */
   moves: Map<string, string>
-  /** The damaged files that are not restored. */
+  /** The files that the mass change hit, but that are not restored because of later work. */
   kept: string[]
 }
 
-/** The time from the first to the last loss of a mass change. */
-interface Span {
-  atMs: number
-  endMs: number
-}
-
 /**
- * Chooses the restore steps that undo a mass change without undoing later work. `kept` lists the damaged files that
- * were changed again since. Later mass changes among `all` do not count as work, so several can be undone in any
- * order.
+ * Chooses the restore steps that undo a mass change without undoing later work. Later mass changes among `all` do not
+ * count as work, so several can be undone in any order.
  */
 export async function planUndo(
   { nodes, top }: { nodes: Nodes; top: Directory | undefined },
@@ -57,7 +52,8 @@ export async function planUndo(
     lost.push(...files.filter(({ gone }) => gone.length > 0))
   }
   const moves = await laterMoves({ nodes, top }, snapshot, extent, lost.flatMap(endedVersionsOf))
-  const rows = await rowsAt(nodes, top, new Set([...moves].flat()))
+  const oldAndNewPaths = new Set([...moves].flat())
+  const rows = await rowsAt(nodes, top, oldAndNewPaths)
 
   const planner = new UndoPlanner({ snapshot, extent, spans, moves, rows })
   for (const file of lost) planner.addLostFile(file)
@@ -79,8 +75,7 @@ interface Changes {
 
 class UndoPlanner {
   readonly #changes: Changes
-  /** The paths of the files to restore in place. */
-  readonly #damaged = new Set<string>()
+  readonly #restoredInPlace = new Set<string>()
   readonly #redirects = new Map<string, readonly Entry[]>()
   readonly #kept: string[] = []
 
@@ -89,26 +84,16 @@ class UndoPlanner {
   }
 
   /** Decides whether a lost file is restored in place, restored at its new path, or kept as it is. */
-  addLostFile({ path, gone: lostEntries, before, now: rowAtOldPath }: Differing): void {
-    const { snapshot, extent, spans, moves } = this.#changes
-    const newPath = moves.get(path)
-    const now = newPath === undefined ? rowAtOldPath : this.#movedRow(path, newPath)
-    const isIntact = lostEntries.every((entry) => hasContent(now?.live ?? [], entry))
-    if (isIntact) return
+  addLostFile({ path, gone: lostEntries, before: snapshotRow, now: rowAtOldPath }: Differing): void {
+    const newPath = this.#changes.moves.get(path)
+    const row = newPath === undefined ? rowAtOldPath : this.#movedRow(path, newPath)
 
-    // A version that has expired or was purged is undefined here. The time of its loss is then unknown, so it counts as
-    // lost in the mass change, and the file as damaged.
-    const versions = lostEntries.map((entry) => versionOf(entry, now))
-    const isLostInMassChange = versions.some((version) => belongsTo(extent, version))
-    if (!isLostInMassChange) return
+    const action = actionFor(lostEntries, row, this.#changes)
+    if (action === 'ignore') return
 
-    const isLossUndated = versions.includes(undefined)
-    if (isLossUndated || isDamaged(now!, spans)) {
-      if (newPath === undefined) this.#damaged.add(path)
-      else this.#redirects.set(newPath, before!.live)
-    } else if (!isRolledBack(snapshot, extent, now)) {
-      this.#kept.push(newPath ?? path)
-    }
+    if (action === 'keep') this.#kept.push(newPath ?? path)
+    else if (newPath === undefined) this.#restoredInPlace.add(path)
+    else this.#redirects.set(newPath, snapshotRow!.live)
   }
 
   /** Decides about the moved paths that had no file in the snapshot. `snapshotRows` has its rows at the old paths. */
@@ -120,27 +105,29 @@ class UndoPlanner {
     }
 
     for (const [from, to] of moves) {
-      if (!newPathsOfFiles.has(to)) this.#addOtherMove(from, to, snapshotRows.get(from))
+      if (newPathsOfFiles.has(to)) continue
+
+      const snapshotRow = snapshotRows.get(from)
+      // A directory can exist without an entry of its own, if there are files below it.
+      const wasImplicitDirectory = Boolean(snapshotRow?.below?.items)
+      if (snapshotRow?.live.length) this.#restoreMovedDirectory(from, to, snapshotRow.live)
+      else if (!wasImplicitDirectory) this.#removeMovedAddition(from, to)
     }
   }
 
-  /** At the new path, restores a directory that the mass change deleted, or removes something that it added. */
-  #addOtherMove(from: string, to: string, snapshotRow: Row | undefined): void {
+  /** Restores a directory's own entry at its new path, unless that path has an entry. */
+  #restoreMovedDirectory(from: string, to: string, snapshotEntries: readonly Entry[]): void {
+    const { live } = this.#movedRow(from, to)
+    if (live.length === 0) this.#redirects.set(to, snapshotEntries)
+  }
+
+  /** Removes what the mass change added and the user then moved, such as a ransom note, unless it was edited since. */
+  #removeMovedAddition(from: string, to: string): void {
     const { snapshot, extent, rows } = this.#changes
     const { live } = this.#movedRow(from, to)
 
-    const snapshotEntries = snapshotRow?.live ?? []
-    if (snapshotEntries.length > 0) {
-      if (live.length === 0) this.#redirects.set(to, snapshotEntries)
-      return
-    }
-
-    // The snapshot had no entry at the old path. A directory can exist without one, if there are files below it.
-    const wasDirectory = Boolean(snapshotRow?.below?.items)
-    if (wasDirectory) return
-
-    const { past } = rows.get(from)!
-    const added = past.filter((version) => version.untilMs >= snapshot.atMs && isAddedBy(extent, version))
+    const versionsSinceSnapshot = rows.get(from)!.past.filter(({ untilMs }) => untilMs >= snapshot.atMs)
+    const added = versionsSinceSnapshot.filter((version) => isAddedBy(extent, version))
     const hasOnlyAddedContent = live.every((entry) => hasContent(added, entry))
     if (hasOnlyAddedContent) this.#redirects.set(to, [])
   }
@@ -151,16 +138,18 @@ class UndoPlanner {
 
     const allows = ({ path, coming, going, isFile }: RestoreStep): boolean => {
       if (this.#redirects.has(path)) return true
+
+      // A later move stays: nothing comes back at its old path, and nothing replaces what is at its new one.
       if (moves.has(path) || movedToPaths.has(path)) return false
-      if (this.#damaged.has(path)) return true
+      if (this.#restoredInPlace.has(path)) return true
 
       // Of the remaining steps, allow those that bring back a directory or remove what the mass change added.
       if (coming.length > 0) return !isFile
       return going.every((entry) => isAddedBy(extent, entry))
     }
 
-    // A damaged file is not restored if something else has been moved to its path, or below it.
-    const kept = [...this.#kept, ...this.#damaged.intersection(movedToPaths)]
+    // A file is not restored if something else has been moved to its path, or below it.
+    const kept = [...this.#kept, ...this.#restoredInPlace.intersection(movedToPaths)]
     return { allows, redirects: this.#redirects, moves, kept }
   }
 
@@ -172,30 +161,33 @@ class UndoPlanner {
   }
 }
 
+/**
+ * What to do about a file that has lost the snapshot's entries `lostEntries`, and whose present row is `row`. `keep`
+ * and `ignore` both leave it as it is, but `keep` also reports it.
+ */
+function actionFor(
+  lostEntries: Differing['gone'],
+  row: Row | undefined,
+  { snapshot, extent, spans }: Changes,
+): 'restore' | 'keep' | 'ignore' {
+  const isIntact = lostEntries.every((entry) => hasContent(row?.live ?? [], entry))
+  if (isIntact) return 'ignore'
+
+  // A version that has expired or was purged is undefined here, and counts as lost in the mass change.
+  const versions = lostEntries.map((entry) => versionOf(entry, row))
+  const isLostInMassChange = versions.some((version) => belongsTo(extent, version))
+  if (!isLostInMassChange) return 'ignore'
+
+  const isLossUndated = versions.includes(undefined)
+  if (isLossUndated || hasOnlyMassContent(row!, spans)) return 'restore'
+
+  // The file was written again. That is not worth reporting if it only got back content from before the snapshot.
+  return isRolledBack(snapshot, extent, row) ? 'ignore' : 'keep'
+}
+
 function endedVersionsOf({ path, gone, now }: Differing): { path: string; row: Row; version: Version }[] {
   const versions = gone.flatMap((entry) => versionOf(entry, now) ?? [])
   return versions.map((version) => ({ path, row: now!, version }))
-}
-
-/** True if all of the row's current content was written by one of the mass changes. */
-function isDamaged({ live, past }: Row, spans: readonly Span[]): boolean {
-  const isDuring = (timeMs: number): boolean => spans.some(({ atMs, endMs }) => timeMs >= atMs && timeMs <= endMs)
-
-  // If its writer's clock was behind, an entry's own time is too early. So also check when the version that it replaced
-  // ended.
-  const isFromMassChange = ({ dot, atMs }: Entry): boolean =>
-    isDuring(atMs) || past.some(({ by, untilMs }) => by && isSameDot(by, dot) && isDuring(untilMs))
-
-  // The earlier versions count too, since a later write may have repeated the content that a mass change wrote.
-  const hasDamagedContent = (entry: Entry): boolean =>
-    [entry, ...past].some((other) => isSameContent(other.item, entry.item) && isFromMassChange(other))
-
-  return live.every(hasDamagedContent)
-}
-
-/** True if an entry that the snapshot lacks belongs to the mass change, and not to later work. */
-function isAddedBy(extent: Extent, { dot, atMs }: Entry): boolean {
-  return atMs <= extent.endMs + massLimits.pauseMs && !isUndo(extent, dot, atMs)
 }
 
 function hasContent(entries: readonly Entry[], { item }: Entry): boolean {

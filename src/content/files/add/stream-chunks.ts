@@ -2,7 +2,7 @@
 // would have to be mapped, copied again for direct I/O, and garbage-collected.
 import type { LentMemory } from '../../../core/block.ts'
 import { Source } from '../pull.ts'
-import type { AddRun } from './add-file.ts'
+import type { AddRun } from './add-run.ts'
 
 interface Chunk {
   bytes: Uint8Array

@@ -4,7 +4,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { Source } from '../pull.ts'
 import { FileLayout } from '../unixfs/layout.ts'
 import { fileBlock, type Part, partOf } from '../unixfs/unixfs.ts'
-import type { AddRun } from './add-file.ts'
+import type { AddRun } from './add-run.ts'
 
 /** Subtrees of each depth below a node of the trickle layout. */
 const subtreesPerDepth = 4

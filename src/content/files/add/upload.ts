@@ -18,7 +18,7 @@ import { byNameBytes } from '../unixfs/directory.ts'
 import type { Profile } from '../unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../unixfs/unixfs.ts'
 import { discardingWriter } from './add.ts'
-import { AddRun } from './add-file.ts'
+import { AddRun } from './add-run.ts'
 import { addUploadedFile } from './upload-file.ts'
 
 export type UploadEntry = {

@@ -4,7 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
-import { AddRun } from '../../../content/files/add/add-file.ts'
+import { AddRun } from '../../../content/files/add/add-run.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { conflictName } from '../../map/conflict-names.ts'
 import { machineOf } from '../../map/entries.ts'
@@ -13,7 +13,7 @@ import { pathIn } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { type Aside, nameOf, parentOf } from '../index/file-index.ts'
 import type { DiskParts } from '../parts.ts'
-import { contentOf } from '../scan/read-items.ts'
+import { contentOf } from '../scan/read-contents.ts'
 
 export class AsideContents {
   /** The names of the set-aside files that a power cut may have damaged. */

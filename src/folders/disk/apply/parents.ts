@@ -13,14 +13,16 @@ import type { Capabilities } from '../../../content/files/system/capabilities.ts
 import { FoldersError } from '../../errors.ts'
 import type { FolderState } from '../../types.ts'
 import { itemOf } from '../decide.ts'
-import { type Inspected, type Inspector, isDeep, isInaccessible } from '../fs/inspector.ts'
+import { type Inspected, isInaccessible } from '../fs/inspected.ts'
+import type { Inspector } from '../fs/inspector.ts'
+import { isDeep } from '../fs/path-checker.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, type IndexChange, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { Leftovers } from '../moves/remote/leftovers.ts'
 import { queueLeftoverParents, renameToNewCase } from './leftover-parents.ts'
-import { nameTaken } from './placer.ts'
+import { nameTaken } from './admission.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 
 interface ParentsDeps {

@@ -2,7 +2,7 @@
 // aside* when it was replaced or removed. The *placer* makes the final change on the disk.
 import { codeOf } from '../../../base/errors.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
-import { AddRun } from '../../../content/files/add/add-file.ts'
+import { AddRun } from '../../../content/files/add/add-run.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import type { Wanted } from '../../types.ts'
 import { ownersMode, stepTo } from '../decide.ts'

@@ -6,21 +6,18 @@
 // to move it to a hidden place, where it is kept for a while (asides.ts).
 import { sleep } from '../../../base/clock.ts'
 import { logged } from '../../../base/failures.ts'
-import { FilesError } from '../../../content/files/errors.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
 import { limits } from '../../../core/limits.ts'
-import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
 import type { Wanted } from '../../types.ts'
 import { stepTo } from '../decide.ts'
-import { type Inspected, inUse, isInaccessible } from '../fs/inspector.ts'
-import { heldHere } from '../holds/held-files.ts'
-import { type Aside, type IndexChange, parentOf } from '../index/file-index.ts'
+import { type IndexChange, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import { databaseOf, hasDatabaseSize } from '../sqlite/journals.ts'
 import { type Stored, storedAside, storedNothing } from '../storage.ts'
-import { changedHere, type Placement, Steps, statOfGone, type Temporary } from './steps.ts'
+import { changedHere, Steps, statOfGone, type Temporary } from './steps.ts'
+import { Admission, type Admitted, type Request } from './admission.ts'
+import type { FileStat } from '../fs/user-files.ts'
 
 export interface PlacerDeps extends DiskParts {
   /** The number of paths being pulled. */
@@ -32,23 +29,6 @@ export interface PlacerDeps extends DiskParts {
   onUnrecorded: () => void
 }
 
-interface Request {
-  wanted: Wanted
-  /**
-   * The file to move into place, if the item is a file. It is normally a download. If `temporary.aside` is set, it is a
-   * set-aside file that is reused, because the remote change was a rename.
-   */
-  temporary: Temporary | undefined
-  /** The promise that `place` returned. */
-  settled: PromiseWithResolvers<boolean>
-}
-
-/**
- * A request that can be applied now, together with the inspection of its path. Applying it (steps.ts, `#putAll`) notes
- * two results in it: `isMoved` once the temporary file is at the path, and `asidePlace` once the old file is set aside.
- */
-type Admitted = Request & Placement
-
 /** The outcome of a request: its index changes, or the error that prevented it. */
 interface Result {
   request: Admitted
@@ -58,12 +38,14 @@ interface Result {
 
 export class Placer {
   readonly #deps: PlacerDeps
+  readonly #admission: Admission
   readonly #steps: Steps
   #waiting: Request[] = []
   #isRunning = false
 
   constructor(deps: PlacerDeps) {
     this.#deps = deps
+    this.#admission = new Admission(deps)
     this.#steps = new Steps(deps)
   }
 
@@ -101,7 +83,7 @@ export class Placer {
   }
 
   async #placeAll(batch: Request[]): Promise<void> {
-    const admitted = await this.#admit(batch)
+    const admitted = await this.#admission.admit(batch)
     await this.#prepare(admitted)
 
     const results = await this.#changeDisk(admitted)
@@ -120,86 +102,6 @@ export class Placer {
       if (error === undefined) request.settled.resolve(request.isMoved)
       else request.settled.reject(error)
     }
-  }
-
-  /** Returns the requests that can be applied now, and settles the others. */
-  async #admit(batch: Request[]): Promise<Admitted[]> {
-    const { index, root, inspector } = this.#deps
-    await root.require()
-    const inspected = await inspector.at(batch.map(({ wanted }) => wanted.path))
-
-    const admitted: Admitted[] = []
-    for (const [at, request] of batch.entries()) {
-      const { wanted, settled } = request
-      const inspection = inspected[at]!
-
-      // A newer change may have replaced this one in the index's queue.
-      const latest = index.wanted(wanted.path)
-      if (!latest || latest.tag !== wanted.tag) {
-        settled.resolve(false)
-        continue
-      }
-      if (isInaccessible(inspection)) {
-        settled.reject(new FoldersError('FOLDER_PAUSED', inspection.why))
-        continue
-      }
-
-      const refusal = this.#refusalOf(wanted, inspection)
-      if (refusal) settled.reject(refusal)
-      else admitted.push({ ...request, ...inspection, aside: this.#asideOf(wanted, inspection), isMoved: false })
-    }
-
-    await this.#noteJournals(admitted)
-    return await this.#withoutFilesInUse(admitted)
-  }
-
-  /** Updates each request's `journals`, and marks the incoming files that are SQLite journals themselves. */
-  async #noteJournals(admitted: Admitted[]): Promise<void> {
-    const { databases } = this.#deps
-
-    // A deleted database may have left journals beside the path of an incoming one.
-    const newDatabases = admitted.filter(mayBeNewDatabase)
-    const orphanedJournals = await databases.journalsOf(newDatabases.map(({ path }) => path))
-    for (const request of admitted) {
-      const { path, temporary } = request
-      request.journals = orphanedJournals.get(path) ?? request.journals
-      if (temporary && databaseOf(path) !== undefined)
-        request.isJournal ||= await databases.isJournal(path, temporary.path)
-      // A journal is never set aside.
-      if (request.isJournal) request.aside = undefined
-    }
-  }
-
-  /** Rejects the requests that would move a file that a program is using, and returns the others. */
-  async #withoutFilesInUse(admitted: Admitted[]): Promise<Admitted[]> {
-    const { inspector, mode } = this.#deps
-
-    // Besides the files that are set aside, a receive-only folder moves locally changed files.
-    const displacesFile = ({ aside, isJournal, wanted, entry, diskStat }: Admitted): boolean => {
-      if (aside !== undefined) return true
-
-      const hasLocalChange = (): boolean => stepTo(wanted, entry, diskStat) === 'scan'
-      return mode === 'receive' && !isJournal && hasLocalChange()
-    }
-
-    const pathsInUse = await inspector.inUse(admitted.filter(displacesFile))
-    for (const { path, settled } of admitted) {
-      if (pathsInUse.has(path)) settled.reject(inUse(path))
-    }
-
-    return admitted.filter(({ path }) => !pathsInUse.has(path))
-  }
-
-  /** The reason why a change cannot be applied to a path in its current state, if there is one. */
-  #refusalOf({ item }: Wanted, { path, parent, isTaken, volume }: Inspected): Error | undefined {
-    if (this.#deps.held.has(path)) return heldHere(path)
-    if (!item) return undefined
-
-    if (!parent) return changedHere(path)
-    if (isTaken) return nameTaken(path)
-    if (item.type === 'link' && volume.probed && !volume.symlinks)
-      return new FilesError('SPECIAL_FILE', `'${path}' is a symbolic link, which this disk cannot store`)
-    return undefined
   }
 
   /** Unlocks the parent directories, and records the files that will be set aside before any of them is moved. */
@@ -288,44 +190,21 @@ export class Placer {
     const moves = requests.map(({ temporary, wanted }) => ({ from: temporary!.path, to: root.at(wanted.path) }))
     const outcomes = await files.moveAll(moves)
 
-    return requests.map((request, at) => {
-      const outcome = outcomes[at]
-      const wasPathTaken = outcome === undefined
-      if (wasPathTaken) return { request, error: changedHere(request.path) }
-      if (outcome instanceof Error) return { request, error: outcome }
-
-      request.isMoved = true
-      // The outcome is the file's new stat, or null if the file vanished right after the move.
-      const stat = outcome ?? statOfGone(request)
-      return { request, changes: this.#steps.placed(request, stat) }
-    })
+    return requests.map((request, at) => this.#resultOfMove(request, outcomes[at]))
   }
 
-  /** Describes the file that must be set aside, if any. */
-  #asideOf(wanted: Wanted, { entry, diskStat }: Inspected): Aside | undefined {
-    const { random, clock, state } = this.#deps
-    const step = stepTo(wanted, entry, diskStat)
-    if (step !== 'replace' && step !== 'remove') return undefined
-    if (!entry || !diskStat || diskStat.kind === 'folder') return undefined
+  /** `outcome` is the moved file's stat, null if it vanished right after the move, or undefined if the path was taken. */
+  #resultOfMove(request: Admitted, outcome: FileStat | null | undefined | Error): Result {
+    if (outcome === undefined) return { request, error: changedHere(request.path) }
+    if (outcome instanceof Error) return { request, error: outcome }
 
-    const file = Buffer.from(random.bytes(12)).toString('hex')
-    const atMs = Math.max(0, Math.round(clock.nowMs()))
-    const cid = entry.item.type === 'folder' ? undefined : entry.item.cid
-    const mtimeMs = entry.item.type === 'file' ? entry.item.mtimeMs : undefined
-    return { file, path: wanted.path, tag: entry.tag, stat: entry.stat, root: state.root, atMs, cid, mtimeMs }
+    request.isMoved = true
+    const stat = outcome ?? statOfGone(request)
+    return { request, changes: this.#steps.placed(request, stat) }
   }
-}
-
-function mayBeNewDatabase({ diskStat, wanted: { item } }: Admitted): boolean {
-  return !diskStat && item?.type === 'file' && hasDatabaseSize(item)
 }
 
 function isNewFile({ wanted, entry, diskStat, temporary, isJournal, journals }: Admitted): boolean {
   if (isJournal || journals.paths.length > 0) return false
   return wanted.item?.type === 'file' && temporary !== undefined && stepTo(wanted, entry, diskStat) === 'put'
-}
-
-export function nameTaken(path: string): FilesError {
-  const why = `'${path}' cannot be written: this disk has a file or directory whose name differs only in case or Unicode form, and treats the two names as the same; rename one of them`
-  return new FilesError('TARGET_EXISTS', why, { retryable: true })
 }

@@ -8,12 +8,13 @@
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
 import type { Edit, Item } from '../../types.ts'
 import { hasSameBytes, isSameContent, isSameStat } from '../decide.ts'
-import type { Inspected, Inspector } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
+import type { Inspector } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import type { IndexChange, IndexEntry } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { isSameObject, type Origin } from '../moves/local/renames.ts'
-import type { Read } from '../scan/read-items.ts'
+import type { Read } from '../scan/reading.ts'
 
 /** The mark for a file that shows no sign of a write. Different content will be suspect. */
 const unverifiedMs = -1

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from '../../map/conflict-names.ts'
 import { machineOf } from '../../map/entries.ts'
 import type { Item, PathVersion } from '../../types.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import type { FileStat } from '../fs/user-files.ts'
 
 export interface Existing {

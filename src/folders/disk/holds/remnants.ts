@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import type { BlockStore } from '../../../core/ports.ts'
 import type { Item, Wanted } from '../../types.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import type { FileIndex, IndexEntry } from '../index/file-index.ts'

@@ -1,7 +1,7 @@
 // The file times that show that a folder's disk is older than this machine's index of it (rollback.ts). The index has
 // the last known state of each path.
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'

@@ -11,10 +11,10 @@
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import type { Log } from '../../../base/log.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { type IndexChange, parentOf } from '../index/file-index.ts'
-import type { Read } from '../scan/read-items.ts'
+import type { Read } from '../scan/reading.ts'
 import { SelectionMark, type SelectionMarkDeps } from '../selection/mark.ts'
 import { DirectoryTimes, type DirectoryTimesDeps } from './directory-times.ts'
 import type { HeldFiles } from './held-files.ts'

@@ -3,7 +3,7 @@
 
 import type { Wanted } from '../../types.ts'
 import { isSameContent, isSameItem } from '../decide.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import { asBefore } from '../holds/bit-rot.ts'
 import { isStillHeld } from '../holds/held-files.ts'
 import type { IndexChange } from '../index/file-index.ts'
@@ -11,7 +11,7 @@ import type { Origin } from '../moves/local/renames.ts'
 import type { DiskParts } from '../parts.ts'
 import { type Batch, type Classified, isPartlySelected } from './batch.ts'
 import type { BatchIndexer } from './batch-indexer.ts'
-import type { Read } from './read-items.ts'
+import type { Read } from './reading.ts'
 
 type ClassifierDeps = Pick<DiskParts, 'mode' | 'index' | 'damage' | 'exclusions' | 'held' | 'localChanges'>
 

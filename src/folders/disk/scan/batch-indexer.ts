@@ -13,7 +13,7 @@ import { type IndexChange, type IndexEntry, parentOf } from '../index/file-index
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
 import { type Batch, type Classified, entriesAmong, type Recheck, type SharedEdits } from './batch.ts'
-import type { Read } from './read-items.ts'
+import type { Read } from './reading.ts'
 
 type IndexerDeps = Pick<DiskParts, 'index' | 'root' | 'files' | 'exclusions' | 'clock' | 'log'>
 

@@ -4,7 +4,7 @@
 import type { Abortable } from '../../../base/abort.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { codecs } from '../../../core/block.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import { mayChangeUnseen, suspectsAmong } from '../holds/bit-rot.ts'
 import { replacedAmong } from '../moves/local/detect-replaced.ts'
 import type { Origin } from '../moves/local/renames.ts'
@@ -14,7 +14,8 @@ import { BatchClassifier } from './batch-classifier.ts'
 import { BatchIndexer } from './batch-indexer.ts'
 import type { BatchSharer } from './batch-sharer.ts'
 import type { Origins } from './origins.ts'
-import { type Read, readChanged } from './read-items.ts'
+import { readChanged } from './read-items.ts'
+import type { Read } from './reading.ts'
 
 interface ReporterDeps extends DiskParts {
   origins: Origins

@@ -13,7 +13,7 @@ import type { DiskParts } from '../parts.ts'
 import { StoredJournals } from '../sqlite/stored-journals.ts'
 import type { Stored } from '../storage.ts'
 import { type Batch, type Classified, entriesAmong, isPartlySelected, type SharedEdits } from './batch.ts'
-import type { Read } from './read-items.ts'
+import type { Read } from './reading.ts'
 
 export interface SharerHooks {
   /** True while a scan need not look for moves, because it began with nothing indexed except ignore files. */

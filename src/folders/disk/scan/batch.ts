@@ -1,11 +1,11 @@
 // The data that passes between the steps which report one batch of local changes. batch-reporter.ts runs those steps.
 
 import type { Edit } from '../../types.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import type { IndexChange, IndexEntry } from '../index/file-index.ts'
 import type { Origin } from '../moves/local/renames.ts'
 import type { DiskParts } from '../parts.ts'
-import type { Read } from './read-items.ts'
+import type { Read } from './reading.ts'
 
 /**
  * Why a path must be checked again soon. `busy`: the file is being written. `racy`: it was indexed, but may change

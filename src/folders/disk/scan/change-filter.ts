@@ -4,7 +4,7 @@
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { isSameStat, isUntouched } from '../decide.ts'
-import { type Inspected, isInaccessible } from '../fs/inspector.ts'
+import { type Inspected, isInaccessible } from '../fs/inspected.ts'
 import type { IndexChange } from '../index/file-index.ts'
 import type { DiskParts } from '../parts.ts'
 import { databaseOf, inTransactionText } from '../sqlite/journals.ts'

@@ -5,7 +5,7 @@
 import { Lru } from '../../../base/lru.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { folderLimits } from '../../limits.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import { diskLimits } from '../limits.ts'
 
 // The three times that decide whether a file waits, all from `diskLimits`:

@@ -3,7 +3,7 @@
 
 import { statsAtOnce } from '../fs/inspector.ts'
 import type { DiskParts } from '../parts.ts'
-import type { Read } from './read-items.ts'
+import type { Read } from './reading.ts'
 import { Walk } from './walk.ts'
 
 type QueueDeps = DiskParts & { queued: () => ReadonlySet<string> }

@@ -4,7 +4,7 @@ import { pathIn } from '../fs/inspector.ts'
 import { type FileIndex, nameOf, parentOf } from '../index/file-index.ts'
 import type { Origin } from '../moves/local/renames.ts'
 import { settleLimits } from './deletion-pace.ts'
-import type { Read } from './read-items.ts'
+import type { Read } from './reading.ts'
 
 /**
  * Returns a predicate for deletions that are part of another change in this batch, or undefined if there can be none.

@@ -1,7 +1,7 @@
 // Finds the iCloud stub (see stubs.ts) that a missing file may have become after a move. The stub's inode is the best
 // evidence, and otherwise a matching name or size has to do.
 import type { Clock } from '../../../base/clock.ts'
-import type { Inspected } from '../fs/inspector.ts'
+import type { Inspected } from '../fs/inspected.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { nameOf, parentOf } from '../index/file-index.ts'
 

@@ -2,7 +2,7 @@
 // so a scan never shares journals. A database is shared as one file that includes the commits in its write-ahead log.
 import { codeOf } from '../../../base/errors.ts'
 import { Turns } from '../../../base/turns.ts'
-import type { AddRun } from '../../../content/files/add/add-file.ts'
+import type { AddRun } from '../../../content/files/add/add-run.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { FileLayout } from '../../../content/files/unixfs/layout.ts'
 import type { Part } from '../../../content/files/unixfs/unixfs.ts'

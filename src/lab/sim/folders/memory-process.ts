@@ -3,7 +3,7 @@
 // temporary files skip the gate.
 
 import { useFallback } from '../../../base/failures.ts'
-import type { AddRun } from '../../../content/files/add/add-file.ts'
+import type { AddRun } from '../../../content/files/add/add-run.ts'
 import { diskError, FilesError } from '../../../content/files/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'

@@ -5,7 +5,7 @@
 import { isDiscarded } from '../../../map/discarded-paths.ts'
 import type { TaggedPath } from '../../../types.ts'
 import { type FileIndex, parentOf } from '../../index/file-index.ts'
-import type { Read } from '../../scan/read-items.ts'
+import type { Read } from '../../scan/reading.ts'
 import { isSameObject, type Origin } from './renames.ts'
 
 /**

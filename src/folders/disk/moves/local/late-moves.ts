@@ -6,10 +6,10 @@
 import type { Clock } from '../../../../base/clock.ts'
 import type { Edit } from '../../../types.ts'
 import { isSameContent } from '../../decide.ts'
-import type { Inspected } from '../../fs/inspector.ts'
+import type { Inspected } from '../../fs/inspected.ts'
 import { type FileIndex, type IndexEntry, parentOf } from '../../index/file-index.ts'
 import { diskLimits } from '../../limits.ts'
-import type { Read } from '../../scan/read-items.ts'
+import type { Read } from '../../scan/reading.ts'
 import { DirectoryVotes } from './directory-votes.ts'
 import { type Addition, RecentAdditions, type Search } from './recent-additions.ts'
 

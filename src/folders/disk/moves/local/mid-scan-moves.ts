@@ -5,7 +5,7 @@
 // The batch has only the new paths of the move. Reporting them would share the move as edits in `b`, followed by an
 // unrelated deletion of `a`. So they wait for the next pass, which sees both ends of the move.
 import { withAncestors } from '../../../map/moved-directories.ts'
-import { type Inspected, isInaccessible } from '../../fs/inspector.ts'
+import { type Inspected, isInaccessible } from '../../fs/inspected.ts'
 import type { FileStat } from '../../fs/user-files.ts'
 import { type FileIndex, type IndexEntry, parentOf } from '../../index/file-index.ts'
 import type { DiskParts } from '../../parts.ts'

@@ -2,7 +2,7 @@
 import { platform } from '../../../../base/platform.ts'
 import { requirePath } from '../../../../content/files/write/names.ts'
 import { isSameItem } from '../../decide.ts'
-import { type Inspected, isInaccessible } from '../../fs/inspector.ts'
+import { type Inspected, isInaccessible } from '../../fs/inspected.ts'
 import type { IndexEntry } from '../../index/file-index.ts'
 import type { DirectoryMove } from '../../index/rows.ts'
 import { diskLimits } from '../../limits.ts'

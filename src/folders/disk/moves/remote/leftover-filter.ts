@@ -4,7 +4,7 @@
 // then finds `a` and `a/x.log`, and both look like additions by the user.
 
 import { withAncestors } from '../../../map/moved-directories.ts'
-import type { Inspected } from '../../fs/inspector.ts'
+import type { Inspected } from '../../fs/inspected.ts'
 import { type FileIndex, parentOf } from '../../index/file-index.ts'
 import type { Exclusions } from '../../scan/exclusions.ts'
 import type { Destinations } from './destinations.ts'

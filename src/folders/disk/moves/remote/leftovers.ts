@@ -5,7 +5,8 @@
 // The puller applies remote changes. The index has the last known state of each path, and queues those changes.
 import type { Turns } from '../../../../base/turns.ts'
 import type { FolderState, Warning } from '../../../types.ts'
-import { type Inspected, type Inspector, isInaccessible } from '../../fs/inspector.ts'
+import { type Inspected, isInaccessible } from '../../fs/inspected.ts'
+import type { Inspector } from '../../fs/inspector.ts'
 import type { Root } from '../../fs/root.ts'
 import type { UserFiles } from '../../fs/user-files.ts'
 import type { FileIndex, IndexEntry } from '../../index/file-index.ts'
