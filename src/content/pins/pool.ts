@@ -2,20 +2,16 @@
 // folder-set.ts describes what a folder gets from here. A *group* is a bounded list of blocks that is replicated as a
 // unit, and its *manifest* stores that list. A *set* is the groups of one folder or large pin.
 //
-// A manifest has three sections. Holders must have the *live* blocks. *Retired* blocks are about to be released, and
-// *missing* blocks are needed but were not found on any machine.
+// Each group has a pin record of its own. A pin is *wanted* unless it is in the trash or has ended.
 
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
-import { chunksOf } from '../../base/parallel.ts'
+import { missingBlock } from '../../base/failures.ts'
 import { type Block, keyOfBlock } from '../../core/block.ts'
-import { BlockIndex } from '../../core/block-index.ts'
-import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockReader, Table } from '../../core/ports.ts'
+import type { Table } from '../../core/ports.ts'
 import type { Reason } from '../../core/roots.ts'
-import { keyIdIn } from '../../core/sealed.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import type { CustodyHistory } from './custody/history.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
@@ -37,6 +33,8 @@ import type { Locks } from './locks/locks.ts'
 import { inForce } from './locks/notices.ts'
 import { type GroupPin, isOfPin, isTrash, isWanted, type Pin, prefixOfSet, setOfKey } from './pin.ts'
 import type { Sealing } from './ports.ts'
+import { type ReadAllOptions, SetReader, type TakeBlock } from './set-reader.ts'
+import { type SetSurvey, type SurveyOptions, surveySet } from './set-survey.ts'
 import { removed, restored } from './trash.ts'
 import type { Upgrades } from './upgrades.ts'
 
@@ -46,20 +44,6 @@ type PoolDeps = LiveSetDeps & {
   holder: Holder
   kept: KeptCopies
   pinSets: PinSets
-}
-
-/**
- * Receives a block of a set. `isLast`: the block is the last of its group. `lockedMs`: the block is a locked state,
- * which arrived at that time.
- */
-type TakeBlock = (bytes: Uint8Array, isLast: boolean, lockedMs?: number) => Promise<void>
-
-/** What the steps of one `readAll` share. */
-interface SetReading {
-  take: TakeBlock
-  /** The blocks that were already passed to `take`. */
-  takenBlocks: BlockIndex
-  options: Abortable
 }
 
 /** The trash period with which `removed` ends a pin at once. */
@@ -92,6 +76,7 @@ export class Pool {
     })
   }
 
+  /** By set, the locks that a loss of blocks may have broken on this machine. */
   doubtedLocks(): ReturnType<KeptCopies['doubtedLocks']> {
     return this.#deps.kept.doubtedLocks()
   }
@@ -126,7 +111,10 @@ export class Pool {
     })
   }
 
-  /** Ends and refuses the fetches that this machine makes as a preferred holder of the set, beyond its capacity. */
+  /**
+   * Stops this machine from fetching the groups that it lacks and would keep as a *preferred* holder: one that keeps the
+   * content anyway, so that it does not count against its capacity.
+   */
   refuseAsPreferred(set: string, refusal: Error): Disposable {
     return this.#deps.holder.gate(set, async (_signal, { isPreferred, isHeld }) => {
       if (isPreferred && !isHeld) throw refusal
@@ -164,7 +152,7 @@ export class Pool {
     return folders
   }
 
-  /** True if the groups announce a lock. Throws QUORUM_UNAVAILABLE. */
+  /** True if a group's record has the notice of a lock that is in force. Throws QUORUM_UNAVAILABLE. */
   async hasNotices(set: string, options: Abortable): Promise<boolean> {
     const all = requireConclusive(await this.#deps.groups.list(set, options))
     return all.values().some(({ group }) => inForce(group.locks).length > 0)
@@ -189,170 +177,25 @@ export class Pool {
     for (const key of local.keys(prefixOfSet(set))) await local.drop(key, reason)
   }
 
-  /** The label of the last live block in an encrypted manifest. Undefined if the manifest cannot be read locally. */
+  /** The label of the last live block in an encrypted manifest. Undefined if that cannot be read locally. */
   async lastLabel(manifest: CID, options: Abortable): Promise<Uint8Array | undefined> {
     const contents = await readManifest(this.#deps.readable, manifest, options).catch(missingBlock)
     return contents?.live.at(-1)?.label
   }
 
-  /**
-   * Lists the groups of an encrypted set, whether each is complete locally, and the IDs of the keys that the local
-   * manifests need. Fetches no block. `confirm` can verify each group's blocks before they are looked up in the
-   * catalog.
-   */
-  async survey(
-    id: string,
-    { confirm, ...options }: Abortable & { confirm?: ((blocks: CID[]) => Promise<void>) | undefined },
-  ): Promise<{
-    groups: { manifest: string; isHeld: boolean }[]
-    keyIds: string[]
-    hasTrash: boolean
-    /** A manifest lists a block as missing, and this machine does not have it either. */
-    hasGaps: boolean
-  }> {
-    const { groups, readable } = this.#deps
-    const listed = acceptPartial(await groups.list(id, options))
-    const all = [...listed.values()]
-
-    const found: { manifest: string; isHeld: boolean }[] = []
-    const keyIds = new Set<string>()
-    let hasGaps = false
-    for (const pin of all.filter(isWanted)) {
-      const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(missingBlock)
-      options.signal?.throwIfAborted()
-
-      const { live = [], missing = [] } = contents ?? {}
-      await confirm?.(live.map(({ cid }) => cid))
-
-      for (const { label } of live) {
-        const keyId = label && keyIdIn(label)
-        if (keyId) keyIds.add(keyId)
-      }
-
-      hasGaps ||= missing.some(({ cid }) => !readable.has(cid))
-      const isHeld = contents !== undefined && live.every(({ cid }) => readable.has(cid))
-      found.push({ manifest: pin.cid, isHeld })
-    }
-
-    return { groups: found, keyIds: [...keyIds], hasTrash: all.some(isTrash), hasGaps }
+  /** Reports what this machine has of an encrypted set. See `surveySet`. */
+  survey(set: string, options: SurveyOptions): Promise<SetSurvey> {
+    return surveySet(this.#deps, set, options)
   }
 
-  /**
-   * Calls `take` with every available block of a set, and returns the number of live blocks and manifests that could
-   * not be read. `staged`: the manifests of commits whose blocks are not in groups yet, to be read as well.
-   */
-  async readAll(
-    id: string,
-    take: TakeBlock,
-    { staged = [], ...options }: Abortable & { staged?: readonly CID[] | undefined },
-  ): Promise<number> {
-    const { groups, named: gcRoots, random } = this.#deps
-
-    // Also read the manifests that are held here: a record may name a newer one that no surviving machine has.
-    const listed = acceptPartial(await groups.list(id, options))
-    const recorded = Array.from(listed.values(), ({ cid }) => cid)
-    const held = gcRoots.names(prefixOfSet(id)).map((name) => String(gcRoots.kept(name)))
-    const distinct = new Set([...recorded, ...held, ...staged.map(String)])
-    const manifests = Array.from(distinct, (text) => CID.parse(text))
-
-    const takenBlocks = new BlockIndex(random)
-    let absentCount = 0
-    for (const root of manifests) {
-      const isStaged = staged.some((manifest) => manifest.equals(root))
-      absentCount += await this.#readGroup({ root, isStaged }, { take, takenBlocks, options })
-    }
-
-    await this.readLocked(id, take, options, takenBlocks)
-    return absentCount
-  }
-
-  /** Reads the blocks of one manifest. Returns the number of absent blocks, or 1 if the manifest is unreadable. */
-  async #readGroup({ root, isStaged }: { root: CID; isStaged: boolean }, reading: SetReading): Promise<number> {
-    const { groups, fetcher, log } = this.#deps
-    const { takenBlocks, options } = reading
-
-    await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
-    const get = (cid: CID) => this.#readOrFetch(cid, session, options)
-    const logFailure = loggedUnlessAborted(log, 'read a manifest', options.signal)
-    const contents = await readManifest({ get }, root, options).catch(logFailure)
-
-    // A group's last live block may be a folder state, so the caller must get it with `isLast`, even if an earlier
-    // manifest had it. A staged manifest is not a group. From here on, the CID objects are compared by identity.
-    const { live = [], retired = [] } = contents ?? {}
-    const last = isStaged ? undefined : live.at(-1)?.cid
-    const listedBlocks = [...live, ...retired].map(({ cid }) => cid)
-    const blocks = listedBlocks.filter((cid) => !takenBlocks.has(cid) || cid === last)
-
-    const absent = await this.#takeAvailable({ blocks, last, get }, reading)
-    if (!contents) return 1
-
-    // Count only live blocks as absent, since holders need not keep retired ones.
-    return live.filter(({ cid }) => absent.has(cid)).length
-  }
-
-  /** Passes the blocks that some member has to `take`, in order. Returns those that could not be read. */
-  async #takeAvailable(
-    { blocks, last, get }: { blocks: CID[]; last: CID | undefined; get: (cid: CID) => Promise<Block> },
-    { take, takenBlocks, options }: SetReading,
-  ): Promise<Set<CID>> {
-    const probed = await this.#deps.groups.probe(blocks, options)
-    const absent = new Set(probed.absent)
-    const available = blocks.filter((cid) => !absent.has(cid))
-    const getOrNoteAbsent = (cid: CID) =>
-      get(cid).catch(() => {
-        absent.add(cid)
-      })
-
-    for (const batch of chunksOf(available, groupLimits.blocksReadAtOnce)) {
-      const fetched = await Promise.all(batch.map(getOrNoteAbsent))
-      options.signal?.throwIfAborted()
-
-      for (const [at, block] of fetched.entries()) {
-        if (!block) continue
-        takenBlocks.set(block.cid)
-        await take(block.bytes, batch[at] === last)
-      }
-    }
-
-    return absent
+  /** Passes every available block of a set to `take`. See `SetReader`. */
+  readAll(set: string, take: TakeBlock, options: ReadAllOptions): Promise<number> {
+    return new SetReader(this.#deps, take).readAll(set, options)
   }
 
   /** Like `readAll`, for the blocks that are locked on this machine. It needs no records and no other member. */
-  async readLocked(
-    id: string,
-    take: TakeBlock,
-    options: Abortable,
-    takenBlocks: BlockIndex = new BlockIndex(this.#deps.random),
-  ): Promise<void> {
-    const readAndTake = async (cid: CID, lockedMs?: number): Promise<void> => {
-      const block = await this.#deps.readable
-        .get(cid, options)
-        .catch(loggedUnlessAborted(this.#deps.log, 'read a locked block', options.signal))
-      takenBlocks.set(cid)
-      if (block) await take(block.bytes, false, lockedMs)
-    }
-
-    for await (const entries of this.locks.entries(id)) {
-      for (const { cid } of entries) {
-        if (!takenBlocks.has(cid)) await readAndTake(cid)
-      }
-    }
-
-    for (const { subject, seenMs } of this.locks.states(id)) await readAndTake(subject, seenMs)
-  }
-
-  /**
-   * Reads locally first, which reveals corruption. Probes before fetching, or the session would wait for a lost block.
-   */
-  #readOrFetch(cid: CID, session: BlockReader, options: Abortable): Promise<Block> {
-    const { readable, groups } = this.#deps
-
-    return readable.get(cid).catch(async (error: unknown) => {
-      const { absent } = await groups.probe([cid], options)
-      if (absent.length > 0) throw error
-
-      return await session.get(cid, options)
-    })
+  readLocked(set: string, take: TakeBlock, options: Abortable): Promise<void> {
+    return new SetReader(this.#deps, take).readLocked(set, options)
   }
 
   async #change(set: string, change: (pin: GroupPin) => Pin, options: Abortable): Promise<void> {

@@ -35,15 +35,17 @@ export function ownRowOf(key: string, pin: Pin | undefined): TableOperation {
   return pin ? { put: ownPrefix + key, value: encodePin(pin) } : { delete: ownPrefix + key }
 }
 
-export const keyOfRow = (row: string): string => row.slice(row.indexOf('/') + 1)
+/** A row's name is `replicaPrefix` or `ownPrefix`, followed by the pin's key. */
+export const keyOfRow = (rowName: string): string => rowName.slice(rowName.indexOf('/') + 1)
 
-/**
- * A large copy stays in memory, so that it can be divided into groups. That does not apply to a pin in a series: one of
- * several successive pins that share their holders.
- */
 export function mayReplicaBeDormant({ pin, isHeld }: Pick<ReplicaRow, 'pin' | 'isHeld'>): boolean {
   if (!isHeld || !mayBeDormant(pin)) return false
-  return pin.series !== undefined || pin.sizeBytes <= pinLimits.dormantBytesMax
+
+  // A large copy stays in memory, so that it can be divided into groups. The exception is a pin in a series: one of
+  // several successive pins that share their holders.
+  const isSmall = pin.sizeBytes <= pinLimits.dormantBytesMax
+  const isInSeries = pin.series !== undefined
+  return isSmall || isInSeries
 }
 
 export function mayOwnBeDormant(pin: Pin): boolean {
@@ -54,15 +56,13 @@ function isKeptHere({ pinRequests }: Pin): boolean {
   return pinRequests.some(({ offload }) => !offload)
 }
 
-/**
- * A row's contribution to the summary's counts and digests (`shares`), and when it must be loaded into memory
- * (`dueMs`). A row that cannot be dormant has the special time `atStartMs`, so it is loaded when the peer starts. A
- * dormant replica in the trash is due when it leaves the trash. Other rows are never due.
- */
-function describe(row: string, bytes: Uint8Array): RowFacts {
-  const key = keyOfRow(row)
-  if (row.startsWith(ownPrefix)) return describeOwn(key, decodePin(bytes))
-  return describeReplica(key, decodeReplicaRow(bytes))
+/** What a row adds to the summary's counts and digests (`shares`), and when to load it into memory (`dueMs`). */
+function describe(rowName: string, bytes: Uint8Array): RowFacts {
+  const key = keyOfRow(rowName)
+  if (rowName.startsWith(ownPrefix)) return describeOwn(key, decodePin(bytes))
+
+  const replica = decodeReplicaRow(bytes)
+  return { shares: sharesOfReplica(key, replica), dueMs: dueMsOfReplica(replica) }
 }
 
 function describeOwn(key: string, pin: Pin): RowFacts {
@@ -70,36 +70,37 @@ function describeOwn(key: string, pin: Pin): RowFacts {
   return { shares, dueMs: mayOwnBeDormant(pin) ? undefined : atStartMs }
 }
 
-function describeReplica(key: string, replica: ReplicaRow): RowFacts {
-  const { pin, isHeld } = replica
+function sharesOfReplica(key: string, { pin, isHeld }: ReplicaRow): RowFacts['shares'] {
+  if (!isHeld) return []
+
   const { sizeBytes } = pin
-  const loadAtMs = mayReplicaBeDormant(replica) ? undefined : atStartMs
-  if (!isHeld) return { shares: [], dueMs: loadAtMs }
+  if (isWanted(pin)) return [{ kind: copyKinds.held, digest: replicaDigest(key, pin), sizeBytes }]
+  return [{ kind: copyKinds.removed, sizeBytes }]
+}
 
-  if (isWanted(pin)) {
-    const share = { kind: copyKinds.held, digest: replicaDigest(key, pin), sizeBytes }
-    return { shares: [share], dueMs: loadAtMs }
-  }
+/** When to load a replica into memory. `atStartMs` means when the peer starts, and undefined means never. */
+function dueMsOfReplica(replica: ReplicaRow): number | undefined {
+  if (!mayReplicaBeDormant(replica)) return atStartMs
+  if (isWanted(replica.pin)) return undefined
 
-  // The end of the trash period must sort after `atStartMs`, which marks the rows to load at the start.
-  const dueMs = loadAtMs ?? Math.max(endOf(pin) ?? 0, atStartMs + 1)
-  return { shares: [{ kind: copyKinds.removed, sizeBytes }], dueMs }
+  // Load it when it leaves the trash. That time must not be mistaken for `atStartMs`.
+  const trashEndMs = endOf(replica.pin) ?? 0
+  return Math.max(trashEndMs, atStartMs + 1)
 }
 
 export const copyRules: SummaryRules = {
   subject: 'copies',
   prefixes: [replicaPrefix + pinPrefix, ownPrefix + pinPrefix],
-  partitionOf: (row) => partitionOf(keyOfRow(row)),
+  partitionOf: (rowName) => partitionOf(keyOfRow(rowName)),
   describe,
 }
 
 /** The keys of all ungrouped pins with a replica or an own copy, each once, in sorted slices. */
 export function* keysWithCopies(table: Table): Generator<string[]> {
-  // A row's name is `replicaPrefix` or `ownPrefix`, followed by the pin's key, which starts with `pinPrefix`.
   const keysFrom = (rowPrefix: string, firstKey: string): string[] => {
     const { to } = rowsBelow(rowPrefix + pinPrefix)
     const rows = table.range({ from: rowPrefix + firstKey, to, limit: limits.rowsPerSlice })
-    return Array.from(rows, ([row]) => keyOfRow(row))
+    return Array.from(rows, ([rowName]) => keyOfRow(rowName))
   }
 
   let firstKey = pinPrefix

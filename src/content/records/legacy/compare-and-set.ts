@@ -1,4 +1,4 @@
-// Used only while some member runs potluck 0.1.0, which has no layouts; otherwise see ../strict/compare-and-set.ts.
+// Used only while some member runs potluck 0.1.0. Otherwise see ../strict/compare-and-set.ts.
 //
 // Compare-and-set: of several callers that saw the same version, at most one writes. The owners of each key agree on
 // its next write, following "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A proposer gets a
@@ -6,22 +6,18 @@
 // that may have been chosen. The proposer completes that write first, and only then asks a majority to accept its own.
 // Any two majorities share an owner, so of two proposers one sees the other or is outbid.
 //
-// An accepted write becomes part of the record when it is issued (given a dot and stored). Any later proposer can issue
-// it too, since it keeps its ID. During a hand-off, majorities of both the old and the new owners are needed. The
-// guarantee holds only while the ring does not change. Plain writes bypass this protocol and create siblings.
+// An accepted write becomes part of the record only when `coordinator.write` stores it. Any proposer can do that, even
+// again, since the write keeps its ID. The guarantee holds only while the ring, which assigns keys to owners, does not
+// change. Plain writes bypass this protocol and create siblings (concurrent values).
 import { type Clock, sleep } from '../../../base/clock.ts'
-import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
-import { partitionOf } from '../../../core/keyspace.ts'
-import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
 import type { Asked, Outcome, QuorumCoordinator } from '../coordinator.ts'
 import { decodeSet, decodeWrite } from '../encoding.ts'
 import { RecordsError, shownKey } from '../errors.ts'
 import { recordLimits, recordTimes } from '../limits.ts'
-import type { Answer, Request } from '../messages.ts'
+import type { Answer } from '../messages.ts'
 import type { RecordsClient } from '../peers.ts'
-import { majorityOf } from '../quorum.ts'
 import { mismatch } from '../results.ts'
 import type { Rings } from '../rings.ts'
 import type { Rules } from '../rules.ts'
@@ -37,6 +33,7 @@ import {
   type Write,
 } from '../version.ts'
 import { type Ballot, highestAccepted } from './ballot.ts'
+import { collectVotes } from './votes.ts'
 
 export interface CompareAndSetDeps {
   membership: Membership
@@ -54,6 +51,7 @@ export interface CompareAndSetRequest {
   /** Signs the write on top of a version. */
   sign: (seen: Version) => Promise<Write>
   expected: Version
+  /** The request's options, such as its signal and the number of answers that it requires. */
   asked: Asked
 }
 
@@ -62,7 +60,8 @@ export interface CompareAndSetRequest {
  * still happen.
  */
 export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAndSetRequest): Promise<Outcome> {
-  const { key, expected, sign, asked } = request
+  const { key, sign, asked } = request
+  // The caller's write is signed once, and keeps its ID in all attempts.
   let ownWrite: Write | undefined
   let round = 0
 
@@ -72,31 +71,25 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
     // First round: collect promises.
     const ballot: Ballot = [round + 1, deps.membership.self]
     const prepared = await collectVotes(deps, key, { type: 'prepare', key, ballot }, asked)
-    round = Math.max(round + 1, prepared.outbid)
+    round = Math.max(round + 1, prepared.rivalRound)
     if (!prepared.isWon) continue
 
     const set = mergedSet(deps, key, prepared.answers)
     const unfinishedWrite = findUnfinishedWrite(deps, set, prepared.answers)
-    // Another proposer may have completed this caller's write already.
+    // Another proposer may have completed this caller's write already. Storing it again yields the outcome.
     if (ownWrite && knows(set, ownWrite.id)) return await deps.coordinator.write(ownWrite, asked)
 
     // An unfinished write comes first. If it is another caller's, this caller's write waits for the next attempt.
     let write = unfinishedWrite
     if (!write) {
-      if (!matches(set, expected)) throw mismatch(key, set)
-
-      // An empty `expected` (the key must have no value) also matches a tombstone that was written after `ownWrite` was
-      // signed. `ownWrite` would not replace that tombstone, so give up.
-      const isOwnWriteOutdated = ownWrite !== undefined && !sameVersion(ownWrite.context, versionOf(set))
-      if (isOwnWriteOutdated) throw tooManyWriters(key)
-
+      requireExpected(request, set, ownWrite)
       ownWrite ??= await sign(versionOf(set))
       write = ownWrite
     }
 
     // Second round: ask the owners to accept the write.
     const accepted = await collectVotes(deps, key, { type: 'accept', key, ballot, write: write.bytes }, asked)
-    round = Math.max(round, accepted.outbid)
+    round = Math.max(round, accepted.rivalRound)
     if (!accepted.isWon) continue
 
     const outcome = await deps.coordinator.write(write, asked)
@@ -106,60 +99,22 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
   throw tooManyWriters(key)
 }
 
+/** Throws unless the key's current values (`set`) allow the caller's write. */
+function requireExpected({ key, expected }: CompareAndSetRequest, set: SiblingSet, ownWrite: Write | undefined): void {
+  if (!matches(set, expected)) throw mismatch(key, set)
+
+  // If the caller expects no value, the key also matches after others have written and deleted it. A write that was
+  // signed before that would not replace the deletion, so give up.
+  const isOwnWriteOutdated = ownWrite !== undefined && !sameVersion(ownWrite.context, versionOf(set))
+  if (isOwnWriteOutdated) throw tooManyWriters(key)
+}
+
 function tooManyWriters(key: string): RecordsError {
   return new RecordsError(
     'QUORUM_UNAVAILABLE',
     `too many writers are changing '${shownKey(key)}' at the same time, and this write may or may not have happened; read the value, and try again`,
     { retryable: true },
   )
-}
-
-interface Vote {
-  /** A majority of the current owners agreed, and during a hand-off also a majority of each earlier ring's owners. */
-  isWon: boolean
-  answers: Answer[]
-  /** The highest round that an owner had promised to another proposer. */
-  outbid: number
-}
-
-/**
- * Asks all owners. Resolves as soon as the vote is won, and otherwise when all have answered or failed. Throws
- * QUORUM_UNAVAILABLE, RING_CHANGED.
- */
-async function collectVotes(deps: CompareAndSetDeps, key: string, request: Request, asked: Asked): Promise<Vote> {
-  const ownerSets = deps.rings.groups(partitionOf(key))
-  const answers = new Map<PeerId, Answer>()
-  const refused = new Set<PeerId>()
-  let outbid = 0
-  let ringChanged: unknown
-  const hasMajority = (): boolean =>
-    ownerSets.every((owners) => owners.filter((peer) => answers.has(peer)).length >= majorityOf(owners.length))
-
-  const vote = Promise.withResolvers<void>()
-  const ask = async (peer: PeerId) => {
-    try {
-      const answer = await deps.peers.ask(peer, request, { signal: asked.signal })
-      if (answer.type === 'outbid') {
-        refused.add(peer)
-        const [promisedRound] = answer.ballot
-        outbid = Math.max(outbid, promisedRound)
-      } else {
-        answers.set(peer, answer)
-      }
-    } catch (error) {
-      if (codeOf(error) === 'RING_CHANGED') ringChanged = error
-    }
-    if (hasMajority()) vote.resolve()
-  }
-
-  const all = Promise.all([...new Set(ownerSets.flat())].map(ask))
-  await Promise.race([vote.promise, all])
-  asked.signal?.throwIfAborted()
-
-  const isWon = hasMajority()
-  if (!isWon && ringChanged) throw ringChanged
-  if (!isWon && refused.size === 0) throw unavailable(ownerSets[0]!.length, answers.size)
-  return { isWon, answers: [...answers.values()], outbid }
 }
 
 function mergedSet({ rules, verifier }: CompareAndSetDeps, key: string, answers: readonly Answer[]): SiblingSet {
@@ -194,12 +149,4 @@ function findUnfinishedWrite(
   if (knows(set, write.id)) return undefined
   verifier.check(write)
   return write
-}
-
-function unavailable(owners: number, answered: number): RecordsError {
-  return new RecordsError(
-    'QUORUM_UNAVAILABLE',
-    `a conditional write needs ${majorityOf(owners)} of ${owners} owners, and ${answered} answered; wait until more are back`,
-    { retryable: true },
-  )
 }
