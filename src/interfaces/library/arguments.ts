@@ -9,10 +9,10 @@ import type { Kind } from '../../api/library.ts'
 import type { Operation } from '../../api/operation.ts'
 import { type Fields, mayBeOmitted, type Schema } from '../../api/schema.ts'
 import { CodedError } from '../../base/errors.ts'
-import type { MemoryEntry } from '../../content/files/add/add-entries.ts'
 import { faultOf, isObject } from '../../peer/http-client/check.ts'
 import { blockFrom, bytesFrom, contentFrom, itemsFrom } from './bytes.ts'
 import { type ErrorCode, wrongArgument } from './errors.ts'
+import { entriesFrom } from './memory-entries.ts'
 import { isOptions, type Options } from './options.ts'
 
 class ArgumentError extends CodedError<ErrorCode> {}
@@ -27,6 +27,10 @@ const codes: Record<string, ErrorCode> = {
   lockMs: 'LOCK_INVALID',
 }
 
+/** The arguments that take a CID object as well as text. */
+const cidArguments = ['ref', 'replaces']
+
+/** The readers of arguments that are not JSON values. The schema of such an argument names its kind in `x-kind`. */
 const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) => unknown> = {
   bytes: bytesFrom,
   block: blockFrom,
@@ -60,13 +64,17 @@ function optionsIndexOf(fields: Schema[], given: unknown[]): number {
 export function readPositional({ positional, body }: Operation, given: unknown[], signal: AbortSignal): unknown[] {
   return Object.entries(positional.fields).map(([name, schema], at) => {
     const value = given[at]
-    // The `body` argument carries content. A string there is a path, unless the operation accepts only content.
-    const isPath = typeof value === 'string' && schema.format !== 'binary'
-    if (name === body && !isPath) return contentFrom(value, 'the content', signal)
+    // `body` names the argument that carries the content to store, or its path.
+    if (name === body && !isPath(schema, value)) return contentFrom(value, 'the content', signal)
 
     const reader = readers[schema['x-kind'] as Kind]
     return reader ? reader(value, name, signal) : readValue(schema, value, name)
   })
+}
+
+function isPath(schema: Schema, value: unknown): boolean {
+  const takesOnlyContent = schema.format === 'binary'
+  return typeof value === 'string' && !takesOnlyContent
 }
 
 export function readFields(fields: Fields, given: Options): Options {
@@ -88,7 +96,7 @@ function readValue(schema: Schema, value: unknown, name: string): unknown {
   if (items) return Array.from(value as unknown[], (item) => readValue(items as Schema, item, `each of ${name}`))
   if (properties && isOptions(value)) return readFields(properties as Fields, value)
 
-  const takesCid = name === 'ref' || name === 'replaces'
+  const takesCid = cidArguments.includes(name)
   if (takesCid && isObject(value) && CID.asCID(value)) return cidFrom(value, name).toString()
 
   return readScalar(schema, value, name)
@@ -102,7 +110,7 @@ function containerSchemaOf(schema: Schema, value: unknown): Schema | undefined {
 }
 
 function readScalar(schema: Schema, value: unknown, name: string): unknown {
-  // An empty path, as from an unset variable, must not resolve to the working directory.
+  // Paths have a `format`. An empty one, as from an unset variable, must not resolve to the working directory.
   if (value === '' && schema.format) throw new ArgumentError('REQUEST_INVALID', `${name} must not be empty`)
 
   // Times are rounded down, because file times such as `mtimeMs` have fractions of a millisecond.
@@ -113,9 +121,15 @@ function readScalar(schema: Schema, value: unknown, name: string): unknown {
   const fault = faultOf(relaxedSchema(schema, name), finiteValue, name)
   if (fault === undefined) return normalized
 
-  // An invalid `wait` has the same code as an invalid `copies`, since it is a number of copies too.
-  const code = schema === keeping.wait ? codes.copies : codes[name]
-  throw new ArgumentError(code ?? 'REQUEST_INVALID', fault)
+  throw new ArgumentError(errorCodeFor(schema, name), fault)
+}
+
+function errorCodeFor(schema: Schema, name: string): ErrorCode {
+  // Where `wait` is a number of copies, it has the same code as `copies`.
+  const isNumberOfCopies = schema === keeping.wait
+  if (isNumberOfCopies) return 'COPIES_INVALID'
+
+  return codes[name] ?? 'REQUEST_INVALID'
 }
 
 /** Unlike an HTTP request, a library call may give a relative path, and ask for any number of results (`most`). */
@@ -127,7 +141,8 @@ function relaxedSchema(schema: Schema, name: string): Schema {
 function isTime(schema: Schema, value: unknown, name: string): boolean {
   if (!name.endsWith('Ms')) return false
 
-  return typeof value === 'number' || (isDate(value) && schema['x-text'] !== 'duration')
+  const isDuration = schema['x-text'] === 'duration'
+  return typeof value === 'number' || (isDate(value) && !isDuration)
 }
 
 /** Copies a CID, which may come from the application's own version of multiformats. Throws REQUEST_INVALID. */
@@ -137,39 +152,4 @@ export function cidFrom(value: unknown, what: string): CID {
   } catch {
     throw wrongArgument(what, 'a CID object of multiformats', value)
   }
-}
-
-const globFields = ['path', 'content', 'mode', 'mtime']
-
-function entriesFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<MemoryEntry> {
-  // An array is validated and copied immediately; other iterables as they are read.
-  const copiedEntries = Array.isArray(value) ? Array.from(value, (entry) => entryFrom(entry, signal)) : undefined
-  const items = itemsFrom(value, what, signal)
-
-  async function* entries(): AsyncGenerator<MemoryEntry> {
-    if (copiedEntries) {
-      yield* copiedEntries
-      return
-    }
-
-    for await (const entry of items) yield entryFrom(entry, signal)
-  }
-
-  return entries()
-}
-
-function entryFrom(entry: unknown, signal: AbortSignal): MemoryEntry {
-  const { path, content } = Object(entry) as { path: unknown; content: unknown }
-  if (typeof path !== 'string') throw wrongArgument('the path of each entry', 'a string', path)
-
-  // An entry without content is a directory if its path ends in a slash, or if it has the form that Helia's
-  // `globSource` yields. Otherwise the content was probably forgotten, and the entry is rejected.
-  if (content === undefined) {
-    if (path.endsWith('/')) return { path: path.slice(0, -1), content }
-
-    const isOfGlob = path.startsWith('/') && Object.keys(entry as object).every((key) => globFields.includes(key))
-    if (isOfGlob) return { path, content }
-  }
-
-  return { path, content: contentFrom(content, `the content of '${path.slice(0, 80)}'`, signal) }
 }

@@ -1,9 +1,6 @@
 // Gathers the facts about the copies of all pins and folders, from which findings/list.ts computes the findings.
-// It queries every online member. A shortage is the cluster's report of content that lacks copies. There is one for
-// plain content, and one for the vault, which has the encrypted content of private folders.
+// It queries every online member. The *vault* has the encrypted content of private folders.
 import type { Abortable } from '../../base/abort.ts'
-import type { Shortage } from '../../content/pins/ports.ts'
-import { joinOnOneSite } from '../../content/pins/verdict.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { Member } from '../../core/member.ts'
 import { times } from '../../core/times.ts'
@@ -17,6 +14,7 @@ import { copiesOfFolder, type FolderCopies } from './findings/folder-copies.ts'
 import { lostContent } from './lost.ts'
 import { hasSites, offSiteOf, type SiteFacts } from './off-site.ts'
 import type { SafetyFacts } from './safety.ts'
+import { askForShortages, siteFacts, summarizeShortages } from './shortages.ts'
 
 const countStorers = ({ membership }: Circle): number =>
   membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0).length
@@ -46,16 +44,11 @@ export async function safetyFacts(
 
   const vaultPins = components.vault()?.pins
   const shortages = await askForShortages({ components, folders }, shortageQuery, { vault: vaultPins, isStorage })
-  const waiting = jointShortage(shortages)
-  // This is the shortage of plain content, except on a storage machine, which has only that of the vault.
-  const [firstShortage] = shortages
-
-  // Look for lost files only in plain content: the groups of private folders do not say which folder they belong to.
-  const contentWithoutProof = isStorage ? undefined : firstShortage?.down
-  const lost = contentWithoutProof ? await lostContent({ components, folders }, contentWithoutProof, options) : []
+  const { waiting, unavailable, isOnlyPrivateShort } = summarizeShortages(shortages, { isStorage })
+  const lost = unavailable ? await lostContent({ components, folders }, unavailable, options) : []
   const replicas = replicaTotals(pins, vaultPins)
 
-  // Ask which members are too old for folder format 3. That fills a cache on which the list of problems relies.
+  // Ask which members are too old for folder format 3. The answer is cached, and the list of problems reads it there.
   const usesFormat3 = openFolders.some(({ state }) => state.state.form >= 3)
   if (usesFormat3) await pins.pool.upgrades.withoutForm3(options)
 
@@ -64,7 +57,7 @@ export async function safetyFacts(
   const machine = {
     isStorage,
     isOnlyReader: readable.membership.members().every(({ peer, state }) => peer === members.self || state === 'left'),
-    isOnlyPrivateShort: firstShortage?.pins === 0,
+    isOnlyPrivateShort,
     hasMetNobody: hasMetNobody(components),
     hasLostCatalog,
     unopened: folders?.unopened() ?? [],
@@ -76,20 +69,6 @@ export async function safetyFacts(
 }
 
 type Pins = Online['components']['pins']
-type ShortageQuery = Abortable & { except: readonly string[]; hasSites: boolean }
-
-/** The shortage of plain content, which a storage machine does not have, and then that of the vault, if it is open. */
-function askForShortages(
-  online: Pick<Online, 'components' | 'folders'>,
-  query: ShortageQuery,
-  { vault, isStorage }: { vault: Pins | undefined; isStorage: boolean },
-): Promise<Shortage[]> {
-  const answers: Promise<Shortage>[] = []
-  if (!isStorage) answers.push(plainShortage(online, query))
-  if (vault) answers.push(vault.shortage(query))
-
-  return Promise.all(answers)
-}
 
 /** The summary of plain content, with the vault's pins and reserved space added. */
 function replicaTotals(pins: Pins, vault: Pins | undefined): ReturnType<Pins['summary']> {
@@ -154,70 +133,5 @@ function storerFacts(
   return {
     isStorerAway: joined.some(({ capacity, liveness }) => capacity > 0 && liveness !== 'alive'),
     withoutCapacity: joined.filter(({ capacity }) => capacity === 0).map(({ peer }) => names.get(peer) ?? peer),
-  }
-}
-
-/**
- * The missing copies of unencrypted content, except in folders that have since been made private. Those folders are
- * looked up only if something lacks a copy.
- */
-async function plainShortage(
-  { components: { pins }, folders }: Pick<Online, 'components' | 'folders'>,
-  shortageQuery: ShortageQuery,
-): Promise<Shortage> {
-  const all = await pins.shortage(shortageQuery)
-
-  const isShort = all.pins > 0 || all.isCopying || all.sites?.onOne.some(({ isFolder }) => isFolder)
-  if (!isShort) return all
-
-  const convertedIds = (await folders?.conversions.replaced(shortageQuery)) ?? []
-  if (convertedIds.length === 0) return all
-
-  const { sites, ...rest } = await pins.shortage({
-    ...shortageQuery,
-    except: [...shortageQuery.except, ...convertedIds],
-  })
-  if (!sites) return rest
-
-  // `except` does not apply to the list of content that is in only one zone (`onOne`), so filter that here.
-  const onOne = sites.onOne.filter(({ set = '' }) => !convertedIds.includes(set))
-  return { ...rest, sites: { ...sites, onOne } }
-}
-
-/**
- * Merges the reports of content that is in only one zone. A report names its folder by an ID (`set`). A folder that was
- * merged from others has several IDs, but counts once.
- */
-function siteFacts(all: readonly Shortage[], openFolders: readonly OpenFolder[]): Pick<SiteFacts, 'onOne' | 'silent'> {
-  const reports = all.flatMap(({ sites }) => sites?.onOne ?? [])
-  const byFolder = reports.map((report) => {
-    const folder = openFolders.find(({ ids }) => ids.includes(report.set ?? ''))
-    return { ...report, set: folder?.options.id ?? report.set, name: folder?.options.name ?? report.name }
-  })
-
-  const onOne = joinOnOneSite(byFolder).map((report) => {
-    const isPrivate = isPrivateId(report.set ?? '')
-    // A plain folder with the name of a private one may have been shared by mistake.
-    const isNamesake =
-      !isPrivate && openFolders.some((folder) => folder.isPrivate && folder.options.name === report.name)
-    return { ...report, isPrivate, isNamesake }
-  })
-
-  return { onOne, silent: all.flatMap(({ sites }) => sites?.silent ?? []) }
-}
-
-function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down' | 'sites'> {
-  const folderCount = all.reduce((sum, { folders = 0 }) => sum + folders, 0)
-  const isPartial = all.some((shortage) => shortage.isPartial)
-
-  return {
-    pins: all.reduce((sum, { pins }) => sum + pins, 0),
-    reasons: all.flatMap(({ reasons }) => reasons),
-    ...(folderCount > 0 && { folders: folderCount }),
-    unreached: [...new Set(all.flatMap(({ unreached }) => unreached))],
-    ...(isPartial && { isPartial }),
-    isCopying: all.some(({ isCopying }) => isCopying),
-    backlogs: all.flatMap(({ backlogs = [] }) => backlogs),
-    doubt: all.find(({ doubt }) => doubt)?.doubt,
   }
 }

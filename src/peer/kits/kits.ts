@@ -27,8 +27,10 @@ import type { Online } from '../node/online.ts'
 import type { AccessDeps } from '../operations/folders/access.ts'
 import { requireFlag } from '../operations/folders/arguments.ts'
 import { chooseAddresses, worksFromAfar } from './addresses.ts'
+import { checkKit } from './check.ts'
 import { addressesOf, isKitUnstored, noteKit, noteKitStored } from './papers.ts'
-import { checkKit, type KitsDeps, restoreKit } from './restore.ts'
+import { restoreKit } from './restore.ts'
+import type { KitsDeps } from './surveyed-kit.ts'
 
 /** The most unrevoked kits. Every new folder key is encrypted once for each of them, which enlarges the ledger. */
 const kitsMax = 32

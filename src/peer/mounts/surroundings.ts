@@ -25,8 +25,7 @@ const isLoopback = (address: string): boolean => address.startsWith('/ip4/127.')
 
 /** The checks with which a read decides whether to keep waiting for a block. */
 export function patienceFor({ online, environment }: SurroundingsDeps, folder: () => OpenFolder): Patience {
-  // A holder that runs on this machine is reachable without any network. `isOnline` uses what the last call of
-  // `hasHolder` found, which a read makes to decide whether it is worth waiting at all.
+  // Set by `hasHolder`, which a read calls before it begins to wait.
   let hadLocalHolder = false
 
   return {
@@ -35,34 +34,39 @@ export function patienceFor({ online, environment }: SurroundingsDeps, folder: (
       hadLocalHolder = addresses.some(isLoopback)
       return addresses.length > 0
     },
+    // A holder that runs on this machine is reachable without any network.
     isOnline: () => hadLocalHolder || environment.alerts.networks().length > 0,
     beforeSleep,
   }
 }
 
-/** The options of a mount that is short of disk space: use another disk, or wait until its writes have been sent. */
+/**
+ * Answers a mount that is short of disk space. The mount can put its files on `disk`. If `sentBytes` is set, space is
+ * being freed by sending content to other machines, and the mount waits for as long as that number grows.
+ */
 export function roomOf({ store: { disks }, online }: SurroundingsDeps, folder: OpenFolder): Room {
   const disk = roomiestDisk(disks)
 
   // A machine that does not keep the whole folder releases written content once a holder has it.
   const isOffloading = folder.state.roots.keeps !== 'all' && holderAddresses(online(), folder).length > 0
-  const sentBytes = isOffloading ? online()?.components.exchange.status().bytesSent : undefined
+  if (!isOffloading) return { disk, sentBytes: undefined }
 
-  return { disk, sentBytes }
+  return { disk, sentBytes: online()?.components.exchange.status().bytesSent }
 }
 
 /** Of the added disks that are writable and not slow, the one with the most free space. */
 function roomiestDisk(disks: SurroundingsDeps['store']['disks']): Room['disk'] {
   const addedDisks = disks.writable().filter((disk) => disk !== disks.home && !disk.isSlow)
   const candidates = addedDisks.map((disk) => {
-    const { freeBytes, totalBytes } = disks.shares([disk])[0]!
-    return { disk, freeBytes, totalBytes }
+    const [space] = disks.shares([disk])
+    return { disk, freeBytes: space!.freeBytes, totalBytes: space!.totalBytes }
   })
 
   const [roomiest] = candidates.sort((a, b) => b.freeBytes - a.freeBytes)
   if (!roomiest) return undefined
 
   const { disk, freeBytes, totalBytes } = roomiest
+  // The directory in which the store keeps its blocks on that disk.
   const directory = disks.places().find(({ path }) => path === disk.place.path)?.directory
   return directory ? { directory, freeBytes, totalBytes } : undefined
 }

@@ -1,7 +1,5 @@
-// The hubs (reachable peers through which others connect) that a peer keeps dialing, like its bootstrap addresses.
-// They are stored in the members table, so joining or leaving a cluster clears them. `config bootstrap` shows and
-// removes them, but they are not saved in that setting, because a non-empty `bootstrap` also marks a machine as
-// invited.
+// Records the hubs (reachable peers through which others connect) that a running peer meets, and keeps dialing them.
+// hub-list.ts stores them.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -9,81 +7,12 @@ import { withoutPeerId } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Table } from '../../core/ports.ts'
 import type { Host } from '../../network/p2p/host.ts'
 import { hubProtocol } from '../../network/routing/hub-port.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
-import type { Config } from '../home/config.ts'
 import type { Components } from './assemble.ts'
-
-interface Hub extends PeerInfo {
-  /**
-   * `named`: given to `connect`. `met`: found in a cluster or at a bootstrap address. `removed`: removed by the user,
-   * until the user names it again.
-   */
-  origin: 'named' | 'met' | 'removed'
-}
-
-type Settings = Pick<Config, 'network' | 'bootstrap'>
-
-/** Whether an address is this peer's. Also compares whole addresses, since a bootstrap address may lack a peer ID. */
-export const isAddressOf = (address: string, { peer, addresses }: PeerInfo): boolean =>
-  address.endsWith(`/p2p/${peer}`) || addresses.includes(address)
-const isListed = (hub: PeerInfo, addresses: readonly string[]): boolean =>
-  addresses.some((address) => isAddressOf(address, hub))
-const addressOf = ({ peer, addresses }: PeerInfo): string => `${addresses[0]}/p2p/${peer}`
-
-/** The stored list of hubs. It works without a running peer. */
-export class HubList {
-  readonly #table: Table
-  readonly #network: Settings['network']
-
-  constructor(table: Table, network: Settings['network']) {
-    this.#table = table
-    this.#network = network
-  }
-
-  all(): Hub[] {
-    // `0` is the character after `/`, so this range has all keys with the prefix.
-    const rows = this.#table.range({ from: `hub/${this.#network}/`, to: `hub/${this.#network}0` })
-    return Array.from(rows, ([, bytes]) => JSON.parse(Buffer.from(bytes).toString()) as Hub)
-  }
-
-  /** In the open network any peer can claim to be a hub, so only hubs that the user has chosen are dialed. */
-  isWanted(hub: Hub, bootstrap: readonly string[]): boolean {
-    if (hub.origin === 'named' || isListed(hub, bootstrap)) return true
-    return hub.origin === 'met' && this.#network === 'private'
-  }
-
-  /** The `bootstrap` setting, followed by one address of each wanted hub that is not in it. */
-  shownWith(bootstrap: readonly string[]): string[] {
-    const others = this.all().filter((hub) => this.isWanted(hub, []) && !isListed(hub, bootstrap))
-    return [...bootstrap, ...others.map(addressOf)]
-  }
-
-  /** Marks every stored hub as removed unless one of its addresses is in `listed`. */
-  retain(listed: readonly string[]): Promise<void> {
-    return this.remove(this.all().filter((hub) => !isListed(hub, listed)))
-  }
-
-  /** Keeps the hubs' rows with the origin `removed`, so that meeting them again does not bring them back. */
-  remove(hubs: readonly Hub[]): Promise<void> {
-    return this.put(hubs.map((hub) => ({ ...hub, origin: 'removed' })))
-  }
-
-  /** Erases the row of a peer that is no longer a hub. */
-  delete(peer: PeerId): Promise<void> {
-    return this.#table.write([{ delete: `hub/${this.#network}/${peer}` }])
-  }
-
-  async put(hubs: readonly Hub[]): Promise<void> {
-    const rowOf = (hub: Hub): TableOperation => ({
-      put: `hub/${this.#network}/${hub.peer}`,
-      value: Buffer.from(JSON.stringify(hub)),
-    })
-    if (hubs.length > 0) await this.#table.write(hubs.map(rowOf))
-  }
-}
+import { addressOf, type Hub, HubList, type Settings } from './hub-list.ts'
 
 interface KnownHubsDeps {
   host: Pick<Host, 'network' | 'stayConnected'>
@@ -115,7 +44,6 @@ function lastPeerIn(address: string): PeerId {
   return address.split('/p2p/').at(-1) as PeerId
 }
 
-/** Records the hubs that connect, and gives the host the list of peers to stay connected to. */
 export class KnownHubs implements Disposable {
   readonly #deps: KnownHubsDeps
   readonly #list: HubList
@@ -175,14 +103,19 @@ export class KnownHubs implements Disposable {
     const origin = typedAddress ? 'named' : (storedHub?.origin ?? 'met')
     const hub = { peer, origin, addresses: this.#addressesOf(connection, storedHub, typedAddress) }
 
-    const isNewlyMet = !typedAddress && !storedHub
-    if (isNewlyMet && this.wanted().length >= limits.hubsMax) return
-
-    const isUnchanged = JSON.stringify(hub) === JSON.stringify(storedHub)
-    if (hub.addresses.length === 0 || isUnchanged || !this.#list.isWanted(hub, this.#bootstrap)) return
+    if (!this.#isWorthStoring(hub, storedHub)) return
 
     await this.#list.put([hub])
     this.#updateDialing()
+  }
+
+  #isWorthStoring(hub: Hub, storedHub: Hub | undefined): boolean {
+    const isNewlyMet = hub.origin === 'met' && !storedHub
+    if (isNewlyMet && this.wanted().length >= limits.hubsMax) return false
+    if (hub.addresses.length === 0) return false
+
+    const isChanged = JSON.stringify(hub) !== JSON.stringify(storedHub)
+    return isChanged && this.#list.isWanted(hub, this.#bootstrap)
   }
 
   #addressesOf(
@@ -194,9 +127,10 @@ export class KnownHubs implements Disposable {
 
     // If an unknown peer lists a bootstrap address as its own, accept that only if we are connected to it there.
     // Otherwise any stranger could pose as a hub that the user has chosen.
-    const isCredible = (address: string) => storedHub || address === remote || !this.#bootstrap.includes(address)
+    const isUnprovenBootstrap = (address: string) => this.#bootstrap.includes(address) && address !== remote
+    const credible = storedHub ? addresses : addresses.filter((address) => !isUnprovenBootstrap(address))
 
-    return [...new Set([...leading, ...addresses.filter(isCredible)])]
+    return [...new Set([...leading, ...credible])]
   }
 
   /** Stops dialing addresses that were removed from the setting. Added ones are dialed only after a restart. */
@@ -217,7 +151,7 @@ export class KnownHubs implements Disposable {
 
     const forgotten = this.#list.all().filter(({ peer, origin }) => origin !== 'removed' && members.isForgotten(peer))
     this.#list
-      .remove(forgotten)
+      .markRemoved(forgotten)
       .catch((error: unknown) => log.debug(`cannot remove a forgotten hub from the stored list: ${sentenceOf(error)}`))
 
     const bootstrap = this.#bootstrap.filter((address) => !members.isForgotten(lastPeerIn(address)))

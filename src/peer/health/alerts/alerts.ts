@@ -7,61 +7,31 @@ import * as commands from '../../../advice/commands.ts'
 import type { AlertsTested } from '../../../api/alerts.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { CheckResult } from '../../../api/peer.ts'
-import { withDeadline } from '../../../base/abort.ts'
-import { sentenceOf } from '../../../base/errors.ts'
 import type { Worker } from '../../../base/worker.ts'
 import { sha256 } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { count, flag, list, maybe, message, row, type TypeOf, text, word } from '../../../core/shapes.ts'
-import { timeOf } from '../../../core/units.ts'
 import type { Config } from '../../home/config.ts'
 import type { MachineNames } from '../../node/machines.ts'
 import type { Alert, Delivered } from '../../node/observer.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import type { Operations } from '../../operations/in-flight.ts'
-import { kind, refuseStored, words } from '../problems/formats.ts'
 import { alertLimits, problemLimits, soon } from '../problems/limits.ts'
-import { forOutside, type Problem } from '../problems/problem.ts'
+import type { Problem } from '../problems/problem.ts'
 import { StoredRow } from '../problems/stored.ts'
 import { failedCheck } from '../safety.ts'
+import { type ChannelTest, testChannel } from './channel-test.ts'
+import { beginAlertFor, endAlertFor, newStamp } from './compose.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { type Incident, type Moment, nextStep, type Step } from './incidents.ts'
 import { Outbox } from './outbox.ts'
 import { formatOfUrl } from './requests.ts'
+import { type StoredState, stateEncoding } from './stored-alerts.ts'
 
 interface AlertsDeps extends Pick<OnlineDeps, 'store' | 'clock' | 'random' | 'log' | 'environment'> {
   config: () => Config
   names: () => MachineNames
   operations: Operations
 }
-
-const storedAlert = row('alert', {
-  event: word('event', ['begin', 'end']),
-  id: words,
-  kind,
-  title: words,
-  message: words,
-  from: words,
-  machine: maybe(words),
-  folder: maybe(words),
-  at: text('time', 40),
-})
-const storedIncident = row('incident', { id: words, isOpen: flag, repeats: count('count'), alert: storedAlert })
-const anyLength = Number.POSITIVE_INFINITY
-const storedState = row('alerts', {
-  incidents: list('incidents', storedIncident, anyLength),
-  /** The alerts that wait in the URL's outbox. */
-  url: list('alerts', storedAlert, anyLength),
-  /** The alerts that wait in the desktop's outbox. */
-  desktop: list('alerts', storedAlert, anyLength),
-  /** The value of `Alerts.#urlHash`. */
-  target: text('hash', 64),
-})
-type StoredState = TypeOf<typeof storedState>
-const stateEncoding = message(storedState, { refuse: refuseStored })
-
-type ChannelResult = AlertsTested['channels'][number]
-type Send = (signal: AbortSignal) => Promise<unknown>
 
 /**
  * Problems of these kinds are announced without the usual hold time, because most of them have already lasted a while
@@ -87,15 +57,15 @@ export class Alerts {
     this.#deps = deps
     this.#row = new StoredRow(deps, 'alerts', stateEncoding)
 
-    const { incidents = [], url = [], desktop = [], target = '' } = this.#row.read() ?? {}
+    const { incidents = [], url = [], desktop = [], target: urlHash = '' } = this.#row.read() ?? {}
     const sinceMs = deps.clock.monotonicMs()
     for (const { id, isOpen, repeats, alert } of incidents) {
       this.#incidents.set(id, { state: isOpen ? 'open' : 'closed', sinceMs, repeats, alert })
     }
-    this.#urlHash = target
+    this.#urlHash = urlHash
 
     const { clock, log, environment, config } = deps
-    const shared = { clock, log, isCurrent: (alert: Alert) => this.#isCurrent(alert), save: () => this.#save() }
+    const shared = { clock, log, isCurrent: (alert: Alert) => this.#isWorthRepeating(alert), save: () => this.#save() }
     this.#urlOutbox = new Outbox({ ...shared, send: (alert, signal) => this.#post(alert, signal) }, 'url', url)
     this.#desktopOutbox = new Outbox(
       { ...shared, send: (alert, signal) => this.#notify(alert, signal) },
@@ -144,23 +114,23 @@ export class Alerts {
   /** Moves an incident to its next state, and queues its alert if one is due. `problem` is unset if it is gone. */
   #advanceIncident(id: string, problem: Problem | undefined, moment: Moment, self: PeerId | undefined): Step {
     const previous = this.#incidents.get(id)
-    const listed = problem && { hasWaited: slowKinds.includes(problem.kind) }
-    const step = nextStep(previous, listed, moment)
+    const listedProblem = problem ? { hasWaited: slowKinds.includes(problem.kind) } : undefined
+    const step = nextStep(previous, listedProblem, moment)
 
     // Only a listed problem can begin, and only an incident that was announced can end. So both events have an alert.
-    const alert = step.event === 'begin' ? this.#beginAlertFor(problem!, self) : previous?.alert
+    const alert = step.event === 'begin' ? beginAlertFor(this.#deps, problem!, self) : previous?.alert
     if (step.incident) this.#incidents.set(id, { ...step.incident, alert })
     else this.#incidents.delete(id)
 
     if (step.event === 'begin') this.#send(alert!)
-    if (step.event === 'end') this.#send(this.#endAlertFor(alert!))
+    if (step.event === 'end') this.#send(endAlertFor(this.#deps, alert!))
     return step
   }
 
   /** Sends alerts for one-time events, which are never resolved. Their text already names the machine. */
   async announce(events: readonly Problem[]): Promise<void> {
     this.#followUrlChange()
-    for (const event of events) this.#send(this.#beginAlertFor(event, undefined))
+    for (const event of events) this.#send(beginAlertFor(this.#deps, event, undefined))
     await this.#flush()
   }
 
@@ -193,42 +163,37 @@ export class Alerts {
   }
 
   readonly test: Peer['alerts']['test'] = (options = {}) =>
-    this.#deps.operations.run(options, async (signal) => {
-      const { clock, config, environment } = this.#deps
-      const { name, 'alerts.url': url, 'alerts.heartbeat': heartbeat, 'alerts.desktop': desktop } = config()
-      const texts = { title: `Test alert from ${name}`, message: `Alerts from potluck on ${name} arrive here.` }
-      const alert: Alert = { event: 'test', kind: 'test', ...this.#stamp(), ...texts, machine: name }
+    this.#deps.operations.run(options, (signal) => this.#test(signal))
 
-      const attempt = async (channel: ChannelResult['channel'], isOn: boolean, send: Send): Promise<ChannelResult> => {
-        if (!isOn) return { channel, state: 'off' }
+  async #test(signal: AbortSignal): Promise<AlertsTested> {
+    const { clock, config, environment } = this.#deps
+    const { name, 'alerts.url': url, 'alerts.heartbeat': heartbeat, 'alerts.desktop': desktop } = config()
+    const texts = { title: `Test alert from ${name}`, message: `Alerts from potluck on ${name} arrive here.` }
+    const alert: Alert = { event: 'test', kind: 'test', ...newStamp(this.#deps), ...texts, machine: name }
 
-        try {
-          const result = await withDeadline(clock, alertLimits.requestMs, 'the request', send, { signal })
-          const isMissed = result === 'unavailable' || result === 'unseen'
-          return { channel, state: isMissed ? 'unavailable' : 'sent' }
-        } catch (error) {
-          return { channel, state: 'failed', why: sentenceOf(error) }
-        }
-      }
+    const tests: ChannelTest[] = [
+      { channel: 'url', isOn: url !== '', send: (signal) => this.#post(alert, signal) },
+      {
+        channel: 'heartbeat',
+        isOn: heartbeat !== '',
+        send: (signal) => environment.alerts.heartbeat(heartbeat, { signal }),
+      },
+      { channel: 'desktop', isOn: desktop, send: (signal) => this.#notify(alert, signal) },
+    ]
+    const channels = await Promise.all(tests.map((test) => testChannel(clock, test, signal)))
+    signal.throwIfAborted()
 
-      const channels = await Promise.all([
-        attempt('url', url !== '', (signal) => this.#post(alert, signal)),
-        attempt('heartbeat', heartbeat !== '', (signal) => environment.alerts.heartbeat(heartbeat, { signal })),
-        attempt('desktop', desktop, (signal) => this.#notify(alert, signal)),
-      ])
-
-      signal.throwIfAborted()
-
-      // The URL works again, so the alerts that wait for it need not wait for their next retry.
-      if (channels[0].state === 'sent') this.#urlOutbox.wake()
-      return { channels }
-    })
+    // The URL works again, so the alerts that wait for it need not wait for their next retry.
+    const doesUrlWork = channels.some(({ channel, state }) => channel === 'url' && state === 'sent')
+    if (doesUrlWork) this.#urlOutbox.wake()
+    return { channels }
+  }
 
   /**
-   * Whether an outbox should show an alert again that nobody has seen. That is so while its problem lasts. Events about
-   * recovery kits are never resolved, and are repeated for as long as `status` shows them.
+   * An alert that nobody has seen is repeated while its problem lasts. Events about recovery kits are never resolved,
+   * and are repeated for as long as `status` shows them.
    */
-  #isCurrent({ event, id, kind, at }: Alert): boolean {
+  #isWorthRepeating({ event, id, kind, at }: Alert): boolean {
     const isRecentKitEvent = kind === 'kit' && this.#deps.clock.nowMs() - Date.parse(at) < problemLimits.noticeMs
     if (event !== 'begin') return false
 
@@ -250,32 +215,6 @@ export class Alerts {
     const unsent = this.#openAlerts().filter(({ id }) => !waiting.some((queued) => queued.id === id))
     this.#urlOutbox.reset(url === '' ? [] : [...waiting, ...unsent])
     return true
-  }
-
-  #beginAlertFor(problem: Problem, self: PeerId | undefined): Alert {
-    const { kind, peer, folder, what, mend } = forOutside(problem)
-    const names = this.#deps.names()
-    const stamp = this.#stamp()
-
-    // Replace each peer ID in the text by the name of its machine.
-    const withNames = (text: string): string =>
-      text.replace(/\b12D3KooW\w{44}\b/g, (id) => names.get(id as PeerId) ?? id)
-    const isRemote = peer !== undefined && peer !== self
-    const title = withNames(isRemote ? what : `on ${stamp.from}, ${what}`)
-    const machine = isRemote ? (names.get(peer) ?? peer) : stamp.from
-
-    return { event: 'begin', kind, ...stamp, title, message: `${title}; ${mend}`, machine, folder }
-  }
-
-  #endAlertFor(begun: Alert): Alert {
-    const title = `resolved: ${begun.title}`
-    return { ...begun, ...this.#stamp(), event: 'end', id: begun.id, title, message: title }
-  }
-
-  #stamp(): Pick<Alert, 'id' | 'from' | 'at'> {
-    const { clock, random, config } = this.#deps
-    const at = timeOf(clock.nowMs())
-    return { id: Buffer.from(random.bytes(8)).toString('hex'), from: config().name, at }
   }
 
   async #post(alert: Alert, signal: AbortSignal): Promise<void> {
@@ -304,4 +243,5 @@ export class Alerts {
   }
 }
 
+/** True if the problem was announced and is not resolved yet. `clearing`: it is gone, but not for long enough. */
 const isOpen = ({ state }: Incident): boolean => state === 'open' || state === 'clearing'
