@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { isName } from '../../src/content/records/names.ts'
 import { definitionOf, definitions } from '../../src/folders/registry/definitions.ts'
-import { distinctName } from '../../src/folders/registry/folder-names.ts'
+import { distinctName } from '../../src/folders/registry/free-name.ts'
 
 const read = (values) => {
   const siblings = values.map(([id, atMs]) => {

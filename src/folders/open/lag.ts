@@ -1,9 +1,9 @@
-// Lets a folder fall behind (*lag*) on a member that is forwarding a series of bucket writes to another member
-// (commits/preference.ts). While the folder lags, each of its workers runs only once in `periodMs`.
+// Slows down a folder's background workers while this member forwards a series of S3 writes to another member
+// (commits/preference.ts). The folder then falls behind, or *lags*: each worker runs only once in `periodMs`.
 //
-// Without this, every member behind a load balancer would merge each head (the announcement of a new state), read each
-// new manifest and publish a head in turn. S3 reads do not need that work, since they read the register, the record
-// that orders commits. Any other use of the folder ends the lag.
+// Without this, every member behind a load balancer would fetch and merge each new state, and announce the result. S3
+// reads do not need that work, since they look up the latest commit themselves. Any other use of the folder ends the
+// lag. A *head* is the record by which a member announces its state.
 
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -47,6 +47,7 @@ export class Lag implements Disposable {
   /** The last forwarded write, until `end` merges it. */
   #forwarded: Forwarded | undefined
   #merging: Promise<unknown> | undefined
+  /** The monotonic time until which the folder lags. */
   #lagEndMs = Number.NEGATIVE_INFINITY
   /** The delay that is added for this member, so that members do not all merge at the same moment. */
   #offsetMs = 0
@@ -56,6 +57,7 @@ export class Lag implements Disposable {
   constructor(deps: { clock: Clock; log: Log }, folder: Folder, set: Pick<FolderSet, 'onCovered'>) {
     this.#deps = deps
     this.#folder = folder
+    // `onCovered` reports that all blocks of a new state are pinned.
     this.#stopListening = set.onCovered(() => {
       this.#authoredWhenPinned = folder.state.authored
     })
@@ -70,17 +72,21 @@ export class Lag implements Disposable {
     this.#extend()
   }
 
-  /**
-   * A head with new *edits* ends the lag. Edits are the changes that did not come through the bucket, such as those in
-   * a directory, so the register does not list them. An older potluck does not count them, so its head may have some.
-   */
-  noteHead({ peer, root, edits }: Head): void {
+  /** Ends the lag if a head brings changes from outside the bucket, and extends it if the series of writes goes on. */
+  noteHead(head: Head): void {
     if (!this.#forwarded) return
 
+    const isFromCommitter = head.peer === this.#forwarded.peer
+    if (this.#mayHaveNewEdits(head)) this.#stopLagging()
+    else if (isFromCommitter) this.#extend()
+  }
+
+  /** Edits are changes that did not come through the bucket, such as those in a directory. Only heads announce them. */
+  #mayHaveNewEdits({ root, edits }: Head): boolean {
     const { state, remote: mergedStates } = this.#folder.state
-    const mayHaveMoreEdits = edits === undefined || edits > editsIn(state.vector)
-    if (mayHaveMoreEdits && !mergedStates.has(root)) this.#resume()
-    else if (peer === this.#forwarded.peer) this.#extend()
+    // An older potluck does not count its edits.
+    const mayHaveMore = edits === undefined || edits > editsIn(state.vector)
+    return mayHaveMore && !mergedStates.has(root)
   }
 
   /** The heads whose authors a fetch should ask first. */
@@ -101,7 +107,7 @@ export class Lag implements Disposable {
       const merging = withDeadline(clock, lagTimes.mergeMs, 'merging', this.#forwarded.merge)
       this.#merging = merging.catch(logged(log, 'merge the latest writes to a bucket'))
       this.#forwarded = undefined
-      this.#resume()
+      this.#stopLagging()
     }
 
     if (this.#merging) await abortable(this.#merging, signal)
@@ -121,12 +127,11 @@ export class Lag implements Disposable {
         worker.onWork?.(wake)
       },
       step: (signal) => {
-        const period = Math.floor((clock.nowMs() - this.#offsetMs) / lagTimes.periodMs)
+        const period = this.#currentPeriod()
         const delayMs = this.#lagEndMs - clock.monotonicMs()
 
-        // The folder does not lag while this machine has changes of its own that are not pinned yet.
-        const hasOwnChanges = this.#folder.state.authored > this.#authoredWhenPinned
-        if (delayMs <= 0 || hasOwnChanges) {
+        const isLagging = delayMs > 0 && !this.#hasUnpinnedChanges()
+        if (!isLagging) {
           lastPeriod = undefined
           return worker.step(signal)
         }
@@ -139,17 +144,31 @@ export class Lag implements Disposable {
     }
   }
 
-  /** Prolongs the lag. Among many members (a crowd), the offsets are spread evenly in the order of the peer IDs. */
-  #extend(): void {
-    const { others, self } = this.#folder
-    const rank = others.filter(({ peer }) => peer < self).length
+  /** A number that grows by one every `periodMs`. */
+  #currentPeriod(): number {
+    return Math.floor((this.#deps.clock.nowMs() - this.#offsetMs) / lagTimes.periodMs)
+  }
 
-    this.#offsetMs = isCrowd(others.length) ? (mergeWindowMs(others.length) * rank) / others.length : 0
+  #hasUnpinnedChanges(): boolean {
+    return this.#folder.state.authored > this.#authoredWhenPinned
+  }
+
+  #extend(): void {
+    this.#offsetMs = offsetOf(this.#folder)
     this.#lagEndMs = this.#deps.clock.monotonicMs() + lagTimes.quietMs + this.#offsetMs
   }
 
-  #resume(): void {
+  #stopLagging(): void {
     this.#lagEndMs = Number.NEGATIVE_INFINITY
     for (const wake of this.#wakes) wake()
   }
+}
+
+/** If there are many members, they spread their merges evenly over a window of time, in the order of their peer IDs. */
+function offsetOf({ others, self }: Folder): number {
+  if (!isCrowd(others.length)) return 0
+
+  const windowMs = mergeWindowMs(others.length)
+  const membersBefore = others.filter(({ peer }) => peer < self).length
+  return (windowMs * membersBefore) / others.length
 }

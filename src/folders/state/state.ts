@@ -5,10 +5,6 @@
 //
 // The "map" is the state's tree of names. A "commit" is a write to a bucket that a majority has stored. A tag
 // identifies the version of one path.
-//
-// The "form" is the revision of the map's format. A map is upgraded only when it has to be, so that older versions of
-// potluck can read it: to form 2 when it is large, has dates before 1970 or is purged selectively, to form 3 for
-// features that potluck 0.2.0 would destroy, and to form 4 for long names.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -16,23 +12,19 @@ import { Breaks } from '../../base/breaks.ts'
 import { handledElsewhere, missingBlock } from '../../base/failures.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { Turns } from '../../base/turns.ts'
-import { FilesError } from '../../content/files/errors.ts'
 import { Block, codecs, keyOfBlock } from '../../core/block.ts'
 import type { BlockReader, BlockWriter, DagOptions, Deferrable } from '../../core/ports.ts'
 import { FoldersError, nothingThen } from '../errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from '../ignore/protection.ts'
 import { folderLimits } from '../limits.ts'
-import { hasEarlyDate } from '../map/dates.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'
 import type { Author } from '../map/edits.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
 import { unknownForgottenMs } from '../map/entries.ts'
 import { fetchTrees } from '../map/fetch.ts'
-import { emptyState, forgetVersions, joinStates, upgradeState } from '../map/join.ts'
+import { emptyState, forgetVersions, joinStates } from '../map/join.ts'
 import { locateDeparted, locateDirectories, locateReplaced, traceDirectories } from '../map/moved-directories.ts'
-import { longNamesIn, pathFault } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
-import { storedLongNames } from '../map/paths.ts'
 import { type Put, type PutOptions, putTagged } from '../map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from '../map/restore.ts'
 import { editAndFollow } from '../map/stranded.ts'
@@ -44,6 +36,7 @@ import type { Changes, ChangesOptions, Edit, EditOptions, FolderState, Item, Tag
 import { type Changing, StateBlocks } from './blocks.ts'
 import type { StateDeps } from './deps.ts'
 import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
+import { asIfLarge, FormUpgrades } from './form-upgrades.ts'
 import { currentAt, readRules } from './lookup.ts'
 import { type StatePolicy, standalonePolicy } from './policy.ts'
 import { joinChecked, RemoteStates, withoutFuture } from './remote-states.ts'
@@ -77,11 +70,8 @@ interface ChangeOutcome<T> {
   items?: (Item | undefined)[]
 }
 
-/** The kinds of writes. `notOnDisk` is a change that the disk has yet to apply, such as a restore. */
+/** The code that marks each kind of write in writer IDs. `notOnDisk` has yet to reach the disk, as after a restore. */
 const writeKinds = { onDisk: '', notOnDisk: 'r', draft: 's' } as const satisfies Record<string, WriteKind>
-
-/** Passed as the number of added items, this makes even a small map count as large, so that it is upgraded. */
-const asIfLarge = Number.POSITIVE_INFINITY
 
 export class SharedState implements FolderState {
   readonly #deps: StateDeps
@@ -104,6 +94,7 @@ export class SharedState implements FolderState {
   #cid: CID | undefined
   readonly #progress: DiskProgress
   readonly #blocks: StateBlocks
+  readonly #upgrades = new FormUpgrades(this, (options, work) => this.#change(options, work))
   #isClosed = false
 
   private constructor(deps: StateDeps, options: StateOptions, cid: CID | undefined, state: State) {
@@ -168,6 +159,7 @@ export class SharedState implements FolderState {
     return currentAt(this, paths)
   }
 
+  /** Notes that the state `root` has been applied to the local directory. */
   written(root: string): Promise<void> {
     return this.#turns.run(() => this.#progress.written(root, this.#cid))
   }
@@ -177,7 +169,7 @@ export class SharedState implements FolderState {
     return this.#change({ ...options, isSmallEdit }, async (deps) => {
       const authors = { author: this.#authorFor('onDisk'), mover: this.#mover, isUnwritten: options.isUnwritten }
       const withRules = this.#withRules(deps, options)
-      const base = await this.#upgraded(deps, edits.length)
+      const base = await this.#upgrades.upgradedIfLarge(deps, edits.length)
       const { state, tags } = await editAndFollow(withRules, base, edits, authors)
 
       for (const { path } of edits) this.#progress.noteEdited(path)
@@ -238,61 +230,22 @@ export class SharedState implements FolderState {
       if (requestedPuts[at]!.item && refused.has(path)) throw refused.get(path)
     }
 
-    const puts = await this.#withStorableDates(requestedPuts, options)
+    const puts = await this.#upgrades.withStorableDates(requestedPuts, options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
-      const base = await this.#upgraded(deps, puts.length)
+      const base = await this.#upgrades.upgradedIfLarge(deps, puts.length)
       return await putTagged(deps, base, puts, { ...this.#authorFor('notOnDisk'), isExact: options.isExact })
     })
   }
 
-  /**
-   * Returns the paths that cannot be stored, each with NAME_INVALID or UPGRADE_NEEDED. A new long name needs form 4 of
-   * the map, to which this upgrades if possible.
-   */
-  async admitPaths(paths: readonly string[], { signal }: Abortable): Promise<ReadonlyMap<string, Error>> {
-    const refused = new Map<string, Error>()
-    const withLongNames: string[] = []
-    for (const path of paths) {
-      const fault = pathFault(path)
-      if (fault) refused.set(path, new FilesError('NAME_INVALID', `a folder cannot hold this entry: ${fault}`))
-      else if (longNamesIn(path).length > 0) withLongNames.push(path)
-    }
-    if (withLongNames.length === 0 || this.#state.form >= 4) return refused
-
-    const refusal = await this.policy.longNamesRefusal({ signal })
-    return await this.#change({ signal }, async (deps) => {
-      if (!refusal) return { state: await upgradeState(deps, this.#state, 4), result: refused }
-
-      // Without the upgrade, only long names that the map already has are accepted.
-      const stored = await storedLongNames(deps.nodes, this.#state.top, withLongNames)
-      for (const path of withLongNames) {
-        if (!longNamesIn(path).every((name) => stored.has(name))) refused.set(path, refusal)
-      }
-      return { state: this.#state, result: refused }
-    })
+  /** Returns the paths that cannot be stored, each with NAME_INVALID or UPGRADE_NEEDED. May upgrade the map. */
+  admitPaths(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>> {
+    return this.#upgrades.admitPaths(paths, options)
   }
 
-  /** Sets dates before 1970 to the start of 1970, if the state cannot store them. */
-  async #withStorableDates(puts: readonly Put[], options: Abortable): Promise<readonly Put[]> {
-    if (!puts.some(({ item }) => hasEarlyDate(item))) return puts
-    if (await this.admitEarlyDates(options)) return puts
-    return puts.map((put) => (hasEarlyDate(put.item) ? { ...put, item: { ...put.item, mtimeMs: 0 } } : put))
-  }
-
-  /**
-   * Tries to make the state able to store dates before 1970, and returns whether it can. Such a date is stored in an
-   * extension, so it needs form 2 of the map, which potluck 0.1 cannot read. The state is upgraded only if every member
-   * can read that form.
-   */
-  async admitEarlyDates({ signal }: Abortable): Promise<boolean> {
-    if (this.#state.form > 1) return true
-
-    // Called only for its side effect: it queries the members whose version of potluck is not known yet.
-    if (!this.mayUpgrade()) await this.policy.requireUpgraded('a date before 1970', { signal }).catch(() => {})
-
-    await this.adapt({ signal }, asIfLarge)
-    return this.#state.form > 1
+  /** Tries to make the state able to store dates before 1970, and returns whether it can. */
+  admitEarlyDates(options: Abortable): Promise<boolean> {
+    return this.#upgrades.admitEarlyDates(options)
   }
 
   /**
@@ -331,6 +284,7 @@ export class SharedState implements FolderState {
   adopt({ base, state }: Draft, { isUrgent = false } = {}): Promise<void> {
     return this.#change({ isDeferred: true }, async (deps) => {
       const next = this.#state === base ? state : await joinStates(deps, this.#state, state)
+      // An urgent commit is not remembered, so that `isCommitted` is false and the workers handle it at once.
       this.#committed = isUrgent ? undefined : next
       return { state: next, result: undefined }
     })
@@ -345,18 +299,13 @@ export class SharedState implements FolderState {
   adapt(options: Abortable = {}, addedItems = 0): Promise<void> {
     return this.#change(options, async (deps) => {
       await this.roots.adapt()
-      return { state: await this.#upgraded(deps, addedItems), result: undefined }
+      return { state: await this.#upgrades.upgradedIfLarge(deps, addedItems), result: undefined }
     })
   }
 
   /** Upgrades the state for a feature that potluck 0.2.0 would destroy. Throws UPGRADE_NEEDED, naming the members. */
-  async requireForm3(feature: string, options: Abortable = {}): Promise<void> {
-    if (this.#state.form >= 3) return
-    await this.policy.requireUpgraded(feature, options)
-    await this.#change(options, async (deps) => ({
-      state: await upgradeState(deps, this.#state, 3),
-      result: undefined,
-    }))
+  requireForm3(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#upgrades.requireForm3(feature, options)
   }
 
   /** Makes a change that adds no content. */
@@ -377,13 +326,6 @@ export class SharedState implements FolderState {
       }
       return { state: this.#state, result: undefined }
     })
-  }
-
-  /** Upgrades a large folder to form 2. A small one would gain nothing, and stays readable by an older potluck. */
-  async #upgraded(deps: Parameters<typeof upgradeState>[0], added: number): Promise<State> {
-    const isLarge = (this.#state.top?.items ?? 0) + added >= folderLimits.upgradedItems
-    const isDue = isLarge && this.#state.form === 1 && this.mayUpgrade()
-    return isDue ? await upgradeState(deps, this.#state) : this.#state
   }
 
   /** Calls `read` with a temporary top directory in which a path is restored to a time. */
@@ -429,7 +371,7 @@ export class SharedState implements FolderState {
   purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
     return this.#change(options, async (deps) => {
       const addedItems = options.only ? asIfLarge : 0
-      const base = await this.#upgraded(deps, addedItems)
+      const base = await this.#upgrades.upgradedIfLarge(deps, addedItems)
       const { state, purged } = await purgeState(deps, base, names, options.only)
       return { state, result: purged }
     })
@@ -583,9 +525,9 @@ export class SharedState implements FolderState {
     if (contentList) await writer.put(contentList)
 
     // If the disk is still applying the previous state, keep that too, because the disk will report it as written.
-    const isPreviousBeingApplied = this.#progress.target === this.#cid
-    const next = isPreviousBeingApplied ? this.#cid : undefined
-    await this.roots.keepState(block.cid, { next, written: contentList?.cid, isOwn: !joined, writer, isDeferred })
+    const beingApplied = this.#progress.target === this.#cid ? this.#cid : undefined
+    const kept = { next: beingApplied, written: contentList?.cid, isOwn: !joined, writer, isDeferred }
+    await this.roots.keepState(block.cid, kept)
     this.nodes.flushed()
 
     const isReceivedUnchanged = joined?.equals(block.cid)

@@ -8,7 +8,7 @@ import type { Root } from '../fs/root.ts'
 import type { UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, nameOf, parentOf } from '../index/file-index.ts'
 import { isUnversioned } from '../moves/remote/leftovers.ts'
-import { nameTaken } from './placer.ts'
+import { nameTaken } from './admission.ts'
 
 interface Deps {
   files: UserFiles

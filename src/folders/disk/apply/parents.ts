@@ -21,8 +21,8 @@ import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, type IndexChange, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { Leftovers } from '../moves/remote/leftovers.ts'
-import { queueLeftoverParents, renameToNewCase } from './leftover-parents.ts'
 import { nameTaken } from './admission.ts'
+import { queueLeftoverParents, renameToNewCase } from './leftover-parents.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 
 interface ParentsDeps {

@@ -11,13 +11,13 @@ import { limits } from '../../../core/limits.ts'
 import { folderLimits } from '../../limits.ts'
 import type { Wanted } from '../../types.ts'
 import { stepTo } from '../decide.ts'
+import type { FileStat } from '../fs/user-files.ts'
 import { type IndexChange, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
 import { type Stored, storedAside, storedNothing } from '../storage.ts'
+import { type Admitted, BatchAdmission, type Request } from './admission.ts'
 import { changedHere, Steps, statOfGone, type Temporary } from './steps.ts'
-import { Admission, type Admitted, type Request } from './admission.ts'
-import type { FileStat } from '../fs/user-files.ts'
 
 export interface PlacerDeps extends DiskParts {
   /** The number of paths being pulled. */
@@ -38,14 +38,14 @@ interface Result {
 
 export class Placer {
   readonly #deps: PlacerDeps
-  readonly #admission: Admission
+  readonly #admission: BatchAdmission
   readonly #steps: Steps
   #waiting: Request[] = []
   #isRunning = false
 
   constructor(deps: PlacerDeps) {
     this.#deps = deps
-    this.#admission = new Admission(deps)
+    this.#admission = new BatchAdmission(deps)
     this.#steps = new Steps(deps)
   }
 
@@ -193,7 +193,9 @@ export class Placer {
     return requests.map((request, at) => this.#resultOfMove(request, outcomes[at]))
   }
 
-  /** `outcome` is the moved file's stat, null if it vanished right after the move, or undefined if the path was taken. */
+  /**
+   * `outcome` is the moved file's stat, null if it vanished right after the move, or undefined if the path was taken.
+   */
   #resultOfMove(request: Admitted, outcome: FileStat | null | undefined | Error): Result {
     if (outcome === undefined) return { request, error: changedHere(request.path) }
     if (outcome instanceof Error) return { request, error: outcome }
