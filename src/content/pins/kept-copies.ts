@@ -1,44 +1,33 @@
-// Repairs the copies on this machine that no coordinator manages: its own pins, locked manifests, and roots in custody.
-// After the store has lost a block, each copy is *doubted* until it has been compared with the catalog and its missing
-// blocks are fetched. Custody and locks keep content that is no longer pinned.
+// After the store has lost a block, repairs the copies on this machine that no coordinator manages (kept-copy.ts).
 //
-// `noteLoss` asks for a scan, which lists the doubted copies. Repair passes then run until none is left. A *dormant*
-// copy is one that is described only by its table row, and is not in memory.
+// 1. `noteLoss` asks for a scan.
+// 2. The scan lists the copies that may be incomplete. They are called *doubted*.
+// 3. Repair passes fetch their missing blocks, with growing delays, until no doubted copy is left.
 
-import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import { hasAllBlocks } from '../../core/walk.ts'
 import type { Context } from './context.ts'
-import { readManifest } from './groups/manifest.ts'
+import { type CopiesById, isUnmanagedPin, listCopies, repairCopy, withoutReleased } from './kept-copy.ts'
 import { pinTimes } from './limits.ts'
-import { cidOfKey, isGroupKey, setOfKey } from './pin.ts'
-
-interface KeptCopy {
-  reason: 'pin' | 'lock' | 'custody'
-  /** The key of the pin's or group's record. */
-  key: string
-  root: string
-}
+import { cidOfKey, setOfKey } from './pin.ts'
 
 /** This row exists while copies remain to be checked, so that the check resumes after a restart. */
 const doubtRow = 'own-doubted'
-const idOf = ({ reason, key, root }: KeptCopy): string => `${reason} ${key} ${root}`
 
 export class KeptCopies extends WakeableWorker {
   readonly name = 'repairing what was pinned here'
   readonly #deps: Context
-  /** The copies that may be incomplete. `hasFailed`: a repair was tried and has failed. */
-  #doubtedCopies = new Map<string, KeptCopy & { hasFailed?: true }>()
+  #doubtedCopies: CopiesById = new Map()
   /** Monotonic time of the next pass; undefined if none is needed. */
   #dueMs: number | undefined
   /** True if there has been a loss for which `#doubtedCopies` has not been filled yet. */
   #needsScan: boolean
+  /** Lets a scan notice a further loss while it runs. */
   #lossCount = 0
   /** The repair passes since the last loss. The delay between them grows. */
   #passCount = 0
@@ -55,7 +44,7 @@ export class KeptCopies extends WakeableWorker {
       : `${counted(this.#doubtedCopies.size, 'kept copy', 'kept copies')} may lack blocks here`
   }
 
-  /** By set, the locks that a loss may have broken here. `checking`: no repair has been tried yet. */
+  /** The locks that a loss may have broken here, by folder or large pin. `checking`: no repair has been tried yet. */
   doubtedLocks(): Map<string, 'checking' | 'incomplete'> {
     const { groups } = this.#deps.locks
     if (this.#needsScan) return new Map(groups.keys().map((key) => [setOfKey(key), 'checking']))
@@ -85,7 +74,7 @@ export class KeptCopies extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, clock } = this.#deps
 
-    const doubted = this.#needsScan ? await this.#scan(signal) : new Map<string, KeptCopy>()
+    const doubted: CopiesById = this.#needsScan ? await this.#scan(signal) : new Map()
     if (doubted.size > 0) {
       this.#scheduleRepairOf(doubted)
       await this.#storeDoubt()
@@ -105,7 +94,7 @@ export class KeptCopies extends WakeableWorker {
     return this.#dueMs === undefined && !this.#needsScan
   }
 
-  #scheduleRepairOf(copies: Map<string, KeptCopy>): void {
+  #scheduleRepairOf(copies: CopiesById): void {
     this.#doubtedCopies = copies
     this.#passCount = 0
 
@@ -124,57 +113,41 @@ export class KeptCopies extends WakeableWorker {
       .catch(logged(log, 'record that copies need a repair'))
   }
 
-  /** The copies to check: all that are in memory, and the dormant own copies that lack a block. */
-  async #scan(signal: AbortSignal): Promise<Map<string, KeptCopy>> {
+  /**
+   * Doubts all copies that are in memory. Pins that are only in the table (dormant) are doubted if they lack a block.
+   */
+  async #scan(signal: AbortSignal): Promise<CopiesById> {
     const { holdings, clock } = this.#deps
     const lossCountBefore = this.#lossCount
     const keys = holdings.ownKeys()
+    // The checks share their verdicts, so that a DAG that several pins contain is walked only once.
     const pass = { verdicts: new Map<string, boolean>(), signal }
 
     // Checking the dormant copies may take long, and must begin again if the peer restarts meanwhile.
     if (holdings.hasDormant) await this.#storeDoubt()
 
     for (const slice of holdings.storedKeys()) {
-      for (const key of slice.filter((key) => this.#isUnmanagedPin(key))) {
-        const isComplete = await hasAllBlocks({ ...this.#deps, readable: this.#deps.store }, cidOfKey(key), pass)
+      for (const key of slice.filter((key) => isUnmanagedPin(this.#deps, key))) {
+        const { store, linksOf, random } = this.#deps
+        const isComplete = await hasAllBlocks({ readable: store, linksOf, clock, random }, cidOfKey(key), pass)
         if (!isComplete) keys.push(key)
       }
+
+      // Let other work run between slices.
       await sleep(clock, 0, signal)
     }
 
     // Another loss during the scan needs another scan.
     this.#needsScan = lossCountBefore !== this.#lossCount
-    return this.#listCopies(keys)
-  }
-
-  /** True for a pin that was made here, unless this machine has also had a complete replica of it for the cluster. */
-  #isUnmanagedPin(key: string): boolean {
-    const { own, replica } = this.#deps.holdings.peek(key)
-    return own !== undefined && !replica?.wasHeld
-  }
-
-  /** The unmanaged pins among `keys`, and everything that locks and custody keep. */
-  #listCopies(keys: readonly string[]): Map<string, KeptCopy> {
-    const { locks, custody } = this.#deps
-
-    const all: KeptCopy[] = []
-    for (const key of keys) {
-      if (this.#isUnmanagedPin(key)) all.push({ reason: 'pin', key, root: cidOfKey(key).toString() })
-    }
-    for (const [key, { kept }] of locks.groups) {
-      for (const { root } of kept) all.push({ reason: 'lock', key, root })
-    }
-    for (const { key, root } of custody.entries()) all.push({ reason: 'custody', key, root })
-
-    return new Map(all.map((copy) => [idOf(copy), copy]))
+    return listCopies(this.#deps, keys)
   }
 
   async #repairAll(signal: AbortSignal): Promise<void> {
     const { table, clock } = this.#deps
-    this.#doubtedCopies = this.#doubtedAndStillKept()
+    this.#doubtedCopies = withoutReleased(this.#deps, this.#doubtedCopies)
 
     for (const [id, copy] of this.#doubtedCopies) {
-      const isRepaired = await this.#repair(copy, signal)
+      const isRepaired = await repairCopy(this.#deps, copy, signal)
       if (isRepaired) this.#doubtedCopies.delete(id)
       else copy.hasFailed = true
     }
@@ -183,48 +156,5 @@ export class KeptCopies extends WakeableWorker {
     const waitMs = backOffMs(this.#passCount, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
     this.#dueMs = this.#doubtedCopies.size > 0 ? clock.monotonicMs() + waitMs : undefined
     if (this.#doubtedCopies.size === 0 && !this.#needsScan) await table.write([{ delete: doubtRow }])
-  }
-
-  /** The doubted copies as they are now, without those that have been released since the loss. */
-  #doubtedAndStillKept(): Map<string, KeptCopy> {
-    const doubted = [...this.#doubtedCopies.values()]
-    const kept = this.#listCopies(doubted.map(({ key }) => key))
-
-    // Match by key, not by root: a lock's manifest may have been extended or merged, and still lack the same blocks.
-    const reasonAndKeyOf = ({ reason, key }: KeptCopy): string => `${reason} ${key}`
-    const doubtedKeys = new Set(doubted.map(reasonAndKeyOf))
-
-    const stillKept = new Map<string, KeptCopy>()
-    for (const [id, copy] of kept) {
-      // An existing entry is reused, because it remembers a failed repair.
-      if (doubtedKeys.has(reasonAndKeyOf(copy))) stillKept.set(id, this.#doubtedCopies.get(id) ?? copy)
-    }
-    return stillKept
-  }
-
-  /** Fetches the missing blocks of a copy. Returns true if the copy is complete now. */
-  async #repair(copy: KeptCopy, signal: AbortSignal): Promise<boolean> {
-    const { store, fetcher, log } = this.#deps
-    const root = CID.parse(copy.root)
-
-    try {
-      using lease = store.lease(`repair ${root}`)
-      await using session = fetcher.session(root, lease, { background: true, signal })
-
-      let wanted = [root]
-      if (isGroupKey(copy.key)) {
-        const { live } = await readManifest(session, root, { signal })
-        wanted = live.map(({ cid }) => cid).filter((cid) => !store.has(cid))
-      }
-
-      await session.fetchAll(wanted, { signal })
-      return true
-    } catch (error) {
-      signal.throwIfAborted()
-      log.debug(
-        `could not repair the local copy of ${root} (kept for: ${copy.reason}); will retry: ${sentenceOf(error)}`,
-      )
-      return false
-    }
   }
 }

@@ -1,12 +1,15 @@
-// Versions: which writes of a key are still current, and what replaced what, without asking any clock. The state of a
-// key is a set of concurrent writes (siblings), each marked with the dot under which a store issued it, and the vector
-// of all dots seen. Merging is commutative, associative and idempotent, so replicas may exchange sets in any order and
-// as often as they like. Based on "Dotted Version Vectors: Efficient Causality Tracking for Distributed Key-Value
-// Stores" (Preguica, Baquero, Almeida, Fonte, Goncalves, 2012), in the form of version vector sets.
+// Tracks which writes of a key are still current, without using any clock. A store numbers each write that it issues,
+// and the pair of store and number is a *dot*. The state of a key is a set of concurrent writes (*siblings*), with the
+// highest number seen from each store. A dot that was seen, but belongs to no sibling, has been replaced.
 //
-// Invariant: a replica that has seen a dot of a store has also seen, as current or replaced, every earlier dot of that
-// store for the key. So a store sends a dot only together with its whole set, and issues under a new ID once it has
-// given up or may have lost a set (see dots.ts).
+// For example, one replica has the sibling A1. Another has seen A1 and B1, but has only the sibling B1. So A1 was
+// replaced, and their merge keeps only B1. Replicas may merge in any order, and as often as they like.
+//
+// This works only if having seen A5 implies having seen A1 to A4, as far as they belong to this key. So a store always
+// sends its whole set, and takes a new ID once it has given up or may have lost a set (see dots.ts).
+//
+// Based on "Dotted Version Vectors: Efficient Causality Tracking for Distributed Key-Value Stores" (Preguica, Baquero,
+// Almeida, Fonte, Goncalves, 2012).
 
 import type { PeerId } from '../../core/peer.ts'
 import { recordLimits } from './limits.ts'
@@ -54,7 +57,7 @@ export interface Sibling {
 
 /** A replaced write. It is remembered so that a late duplicate under another dot is recognized. */
 export interface PastWriteId {
-  /** The sum of the counts in the replacing write's context. It grows along every chain of writes. */
+  /** Higher for later replacements, so that the oldest can be forgotten first. See `rankOf`. */
   readonly rank: number
   readonly id: WriteId
 }
@@ -100,22 +103,27 @@ export function merge(a: SiblingSet, b: SiblingSet): SiblingSet {
 
   // Remember the replaced writes, so that a late duplicate under another dot does not resurrect one. The write that
   // replaced them is not known here, so they get the lowest rank.
-  const idsReplacedNow = [...replacedSiblings(b, { by: a }), ...replacedSiblings(a, { by: b })]
-  const replacedNow = idsReplacedNow.map((id) => ({ rank: 0, id }))
-  const past = joinedPast(joinedPast(a.past, b.past), replacedNow)
-  // `past` has a limited length, so it may lack some of `replacedNow`.
-  const replacedIds = new Set([...past, ...replacedNow].map(({ id }) => id))
+  const justReplaced = [...replacedSiblings(b, { by: a }), ...replacedSiblings(a, { by: b })].map(withLowestRank)
+  const past = joinedPast(joinedPast(a.past, b.past), justReplaced)
 
-  const siblings = new Map<WriteId, Sibling>()
-  for (const sibling of [...a.siblings, ...b.siblings]) {
+  // `past` has a limited length, so it may lack some of `justReplaced`.
+  const replacedIds = new Set([...past, ...justReplaced].map(({ id }) => id))
+  const current = [...a.siblings, ...b.siblings].filter(({ write }) => !replacedIds.has(write.id))
+
+  return { seen: joined(a.seen, b.seen), siblings: onePerWrite(current), past }
+}
+
+const withLowestRank = (id: WriteId): PastWriteId => ({ rank: 0, id })
+
+/** Combines the siblings that are the same write into one with all their dots, and sorts the result. */
+function onePerWrite(siblings: readonly Sibling[]): Sibling[] {
+  const byId = new Map<WriteId, Sibling>()
+  for (const sibling of siblings) {
     const { id } = sibling.write
-    if (replacedIds.has(id)) continue
-
-    const sameWrite = siblings.get(id)
-    siblings.set(id, sameWrite ? { ...sameWrite, dots: joinedDots(sameWrite.dots, sibling.dots) } : sibling)
+    const sameWrite = byId.get(id)
+    byId.set(id, sameWrite ? { ...sameWrite, dots: joinedDots(sameWrite.dots, sibling.dots) } : sibling)
   }
-
-  return { seen: joined(a.seen, b.seen), siblings: sortedById(siblings.values()), past }
+  return sortedById(byId.values())
 }
 
 /** The siblings of `set` that the set `by` has replaced: it has seen one of their dots, but no longer has that dot. */
@@ -147,6 +155,7 @@ export function issue(set: SiblingSet, write: Write, dot: Dot): SiblingSet {
   }
 }
 
+/** The sum of the counts that a write's author had seen. It grows along every chain of writes. */
 function rankOf(seen: Vector): number {
   let sum = 0
   for (const count of seen.values()) sum += count
@@ -162,9 +171,11 @@ export function includes(a: SiblingSet, b: SiblingSet): boolean {
   const wouldLoseSibling = replacedSiblings(a, { by: b }).length > 0
   if (wouldLoseSibling) return false
 
-  // `a` may have replaced a write under one dot, and still have it under another. A merge would then remove it.
+  // After a retry, a write has two dots. If `b` has it under a dot that `a` has replaced, a merge removes the write,
+  // even though `a` still has it under the other dot.
   const currentIds = new Set(a.siblings.map(({ write }) => write.id))
-  return replacedSiblings(b, { by: a }).every((id) => !currentIds.has(id))
+  const wouldLoseRetriedWrite = replacedSiblings(b, { by: a }).some((id) => currentIds.has(id))
+  return !wouldLoseRetriedWrite
 }
 
 /** Siblings in display order, the same on every peer: values before tombstones, then newest by the author's clock. */

@@ -3,7 +3,7 @@
 // the catalog's current *generation*, by which the writer's lease protects it from garbage collection.
 import type { FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
-import type { Packed } from './disks/spread-files.ts'
+import type { Packed } from './disks/spread-writer.ts'
 import type { Entry, Life } from './entry.ts'
 
 export type PendingBlock =

@@ -3,7 +3,7 @@
 
 import type { BlockReference, PreparedRows } from '../../core/ports.ts'
 import { cloneName, type FileName } from './block-files.ts'
-import type { Packed } from './disks/spread-files.ts'
+import type { Packed } from './disks/spread-writer.ts'
 import { storeLimits } from './limits.ts'
 import type { PendingBlock } from './pending-block.ts'
 

@@ -1,24 +1,25 @@
 // Decides the next step for one pin or group: which members should store a copy, which may release theirs, and what to
 // write into the pin's record. This file has no side effects; coordinator.ts executes the decision. plan.ts chooses the
 // holders. Members that should hold the pin are its *targets*. A pin is *settled* when nothing is left to do for it.
-// *Small* pins (small-pins.ts) are fetched in batches: a member queues them, and reports when it has the copies.
 //
-// A *refresh* repeats the request to the holders of a pin that has its copies, so that they know that the copies are
-// still needed. `isSplit` means that the record has concurrent values, which the next write merges into one.
+// A *refresh* repeats the request to the holders of a settled pin, so that they know that their copies are still
+// needed.
+// `isSplit` means that the record has concurrent values, which the next write merges into one.
 
 import type { CopyEvent } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { hasExpiredRequest, mayBeRemoved } from '../expiry.ts'
-import { pinLimits, pinTimes } from '../limits.ts'
 import type { HoldRequest } from '../messages.ts'
-import { copiesOf, encodePin, isTrash, type Pin } from '../pin.ts'
-import { isSmall, smallPins } from '../small-pins.ts'
+import { copiesOf, isTrash, type Pin } from '../pin.ts'
+import { isSmall } from '../small-pins.ts'
 import { afterExpiry, type Deadline } from '../trash.ts'
+import { awaitsAudit, needsRequest, type QueuePosition, requestsTo } from './hold-requests.ts'
 import { holderChanges, removalOfAll } from './holder-changes.ts'
+import { nextRecord } from './next-record.ts'
 import type { Plan, Standing } from './plan.ts'
-import { type ClusterState, planFor, possibleHolders, provenHolders, standingOf } from './situation.ts'
-import { isConfirmed, isWorthAsking, type Timers, type TrackedPin } from './tracked-pin.ts'
+import { type ClusterState, planFor, possibleHolders, standingOf } from './situation.ts'
+import { isWorthAsking, type Timers, type TrackedPin } from './tracked-pin.ts'
 
 export interface DecisionInput extends ClusterState {
   /** Monotonic time. */
@@ -34,15 +35,6 @@ export interface DecisionInput extends ClusterState {
   queues?: ReadonlyMap<PeerId, QueuePosition>
 }
 
-/**
- * How far a member has worked through its queue of small pins. `reportedAtMs` is the time of its latest report on them.
- * `acceptedAtMs` is when it accepted the oldest of the queued pins in that report.
- */
-export interface QueuePosition {
-  reportedAtMs: number
-  acceptedAtMs: number
-}
-
 export interface Decision {
   /** False if the pin is to be decided on again soon. */
   isSettled?: boolean
@@ -55,12 +47,10 @@ export interface Decision {
   changes?: readonly CopyEvent[] | undefined
   /** A holder waits for its first audit of this revision. */
   needsAudit?: boolean
+  /** The coordinator may drop what the members have answered about this pin. */
   forgetsAnswers?: boolean
   timers?: Timers
 }
-
-/** A member may stay silent this much longer for each millisecond that a small pin is known to have been queued. */
-const silencePerQueuedMs = 10
 
 export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
   const { pin, answers, released } = tracked
@@ -78,8 +68,9 @@ export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
     return { isSettled: true, release: involved.filter((peer) => !released.has(peer) && presence.seesPeer(peer)) }
   }
 
-  // The groups of a large pin have records of their own.
-  return pin.set ? { isSettled: true } : decideRequested(tracked, input)
+  // A large pin is split into groups. Each has a record of its own, and is decided on separately.
+  const hasGroups = Boolean(pin.set)
+  return hasGroups ? { isSettled: true } : decideRequested(tracked, input)
 }
 
 /**
@@ -157,126 +148,4 @@ function surplusOf(
     if (pin.holders.includes(peer) || needed.includes(peer)) return false
     return answers.get(peer)!.state !== 'full' && !released.has(peer) && presence.seesPeer(peer)
   })
-}
-
-/** True if a holder or target should be sent a request to hold the pin now. */
-function needsRequest(
-  tracked: TrackedPin,
-  peer: PeerId,
-  input: DecisionInput,
-  { isRefreshDue }: { isRefreshDue: boolean },
-): boolean {
-  const { nowMs } = input
-  if (isReportExpected(tracked, peer, input) || awaitsAudit(tracked, peer)) return false
-
-  const answer = tracked.answers.get(peer)
-  const hasJustAnswered = answer !== undefined && nowMs - answer.atMs < pinTimes.unsettledMs / 2
-  if (hasJustAnswered) return false
-  if (isRefreshDue) return true
-
-  const isConfirmedHolder = tracked.pin.holders.includes(peer) && isConfirmed(tracked, peer, nowMs)
-  return !isConfirmedHolder && !awaitsRecord(tracked, peer, nowMs)
-}
-
-/** True for a member that has confirmed its copy of a small pin whose record lists no holders yet. */
-function awaitsRecord(tracked: TrackedPin, peer: PeerId, nowMs: number): boolean {
-  const { pin, released } = tracked
-  if (!isSmall(pin) || pin.holders.length > 0) return false
-
-  return !released.has(peer) && isConfirmed(tracked, peer, nowMs)
-}
-
-/** True if a member has queued this small pin and should soon report on it, so that asking again is unnecessary. */
-function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues }: DecisionInput): boolean {
-  const answer = answers.get(peer)
-  const queue = queues?.get(peer)
-  if (!answer?.isQueued) return false
-  const { atMs: answeredAtMs, advancedAtMs: queuedAtMs } = answer
-  const sinceAnswerMs = nowMs - answeredAtMs
-
-  // If the member has reported on pins that it accepted later, the report on this pin may have been lost.
-  const isOvertaken = queue !== undefined && queue.acceptedAtMs > answeredAtMs
-  if (isOvertaken) return sinceAnswerMs < smallPins.silenceMs
-
-  // Wait longer for a member that has confirmed that the pin is still queued: it is slow, and no report was lost.
-  const queuedForMs = Math.max(0, answeredAtMs - queuedAtMs)
-  const allowedSilenceMs = smallPins.silenceMs + silencePerQueuedMs * queuedForMs
-  const lastHeardAtMs = Math.max(answeredAtMs, queue?.reportedAtMs ?? answeredAtMs)
-  return nowMs - lastHeardAtMs < allowedSilenceMs && sinceAnswerMs < smallPins.answerCountsMs
-}
-
-/** True if the member reports a copy that has not had its first audit yet. */
-function awaitsAudit({ answers }: TrackedPin, peer: PeerId): boolean {
-  const answer = answers.get(peer)
-  return answer?.awaitsProof === true && answer.failedAudits === 0
-}
-
-function requestsTo(peers: readonly PeerId[], tracked: TrackedPin, nowMs: number): Map<PeerId, HoldRequest> {
-  const { key, pin, answers } = tracked
-  const confirmed = pin.holders.filter((peer) => isConfirmed(tracked, peer, nowMs))
-  const requests = new Map<PeerId, HoldRequest>()
-  let encoded: Uint8Array | undefined
-
-  for (const peer of peers) {
-    const answer = answers.get(peer)
-    const sources = [...confirmed, ...pin.pinRequests.map(({ by }) => by)].slice(0, pinLimits.sourcesMax)
-    const hasFailedAudit = answer?.state === 'held' && answer.failedAudits > 0
-    const otherCopies = confirmed.filter((other) => other !== peer).length
-
-    encoded ??= encodePin(pin)
-    requests.set(peer, { key, pin: encoded, others: otherCopies, from: sources, again: hasFailedAudit })
-  }
-
-  return requests
-}
-
-/**
- * Builds the record with the current holders and proofs. `write` is undefined if nothing has changed or the change can
- * wait. `unrecordedAtMs` is the time since which the recorded proofs have been out of date.
- */
-function nextRecord(
-  tracked: TrackedPin,
-  plan: Plan,
-  input: DecisionInput,
-): { write: Pin | undefined; unrecordedAtMs: number | undefined } {
-  const { pin, answers, released, isSplit } = tracked
-  const { nowMs } = input
-
-  // A target becomes a holder once it has accepted. An answer from before its release does not count.
-  const accepted = plan.toAdd.filter((peer) => {
-    const state = answers.get(peer)?.state
-    return !released.has(peer) && (state === 'held' || state === 'fetching')
-  })
-  const staying = pin.holders.filter((peer) => !plan.toRemove.includes(peer))
-  const holders = [...new Set([...staying, ...accepted])].sort()
-
-  const proven = provenHolders(input, tracked, holders, nowMs)
-  const isRecorded = proven.join() === (pin.proven ?? []).join()
-  const unrecordedAtMs = isRecorded ? undefined : (tracked.unrecordedAtMs ?? nowMs)
-
-  // New proofs are batched: they wait until all targets hold the pin, or for `unsettledMs`. A proof that has become
-  // invalid is removed at once.
-  const hasInvalidProof = pin.proven?.some((peer) => !proven.includes(peer))
-  const mustWriteProofs =
-    unrecordedAtMs !== undefined && (plan.isHeld || hasInvalidProof || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
-
-  const hasNewHolders = accepted.length > 0 && !mayDelayHolders(tracked, plan, accepted)
-  const mustWriteHolders = hasNewHolders || plan.toRemove.length > 0 || isSplit
-
-  const write = mustWriteHolders || mustWriteProofs ? { ...pin, holders, proven } : undefined
-  return { write, unrecordedAtMs }
-}
-
-/** While a target has a new small pin queued, the holders are recorded later, in one write with their proofs. */
-function mayDelayHolders({ pin, answers }: TrackedPin, plan: Plan, accepted: readonly PeerId[]): boolean {
-  if (pin.holders.length > 0) return false
-
-  // A member that reports a part of so small a pin is stuck, and the proofs may never come.
-  const isStuck = (peer: PeerId): boolean => {
-    const { state, doneBytes } = answers.get(peer)!
-    return state === 'fetching' && doneBytes > 0
-  }
-  if (accepted.some(isStuck)) return false
-
-  return plan.target.some((peer) => answers.get(peer)?.isQueued)
 }

@@ -1,7 +1,8 @@
-// Chooses the *tail*: the group (list of blocks) of a folder to which this machine appends. If the machine was restored
-// from a backup or VM snapshot, a group of an earlier run may have revisions that it does not know, and one of two
-// appends would be lost. So it reuses such a group only after all members have answered a listing of the records, or if
-// it has `openGroupsMax` of them.
+// A folder's blocks are replicated in *groups*. This file chooses the group to which this machine appends (the *tail*).
+//
+// Appending to a group from before a restart is risky. If the machine was restored from a backup or VM snapshot, the
+// group may have a newer revision that it does not know, and one of the two appends would be lost. Such a group is
+// therefore reused only if all members answer a request for the current records, or if there are too many open groups.
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { SleepWatch } from '../../../base/sleep.ts'
@@ -22,13 +23,13 @@ interface KnownGroups {
 
 export class Tails {
   readonly #deps: TailsDeps
-  readonly #set: KnownGroups
+  readonly #known: KnownGroups
   readonly #jumps: SleepWatch
   #lastAppendedTo: Partial<Record<Kind, string>> = {}
 
-  constructor(deps: TailsDeps, set: KnownGroups) {
+  constructor(deps: TailsDeps, known: KnownGroups) {
     this.#deps = deps
-    this.#set = set
+    this.#known = known
     this.#jumps = new SleepWatch(deps.clock, groupTimes.jumpMs)
   }
 
@@ -47,10 +48,11 @@ export class Tails {
     const last = this.#lastAppendedTo[kind]
     if (last && this.#hasRoom(last, { kind, sizeBytes, fillMax: 1 })) return last
 
-    // The open groups are listed again after the wait, which refreshes the records.
     const isOpen = (key: string): boolean => this.#hasRoom(key, { kind, sizeBytes, fillMax: 0.5 })
-    const listOpenKeys = (): string[] => [...this.#set.records.keys()].filter(isOpen)
+    const listOpenKeys = (): string[] => [...this.#known.records.keys()].filter(isOpen)
     if (listOpenKeys().length === 0) return undefined
+
+    // Asking the members updates the records, so the open groups must be listed again afterwards.
     if (await this.#allMembersAnswer(options)) return listOpenKeys()[0]
 
     // Some member did not answer, so start a new group unless too many are open. In that case choose one at random, so
@@ -63,7 +65,7 @@ export class Tails {
 
   async #allMembersAnswer({ signal }: Abortable): Promise<boolean> {
     const unreached = new Set<PeerId>()
-    const refresh = (signal: AbortSignal): Promise<unknown> => this.#set.refresh({ signal, unreached })
+    const refresh = (signal: AbortSignal): Promise<unknown> => this.#known.refresh({ signal, unreached })
 
     try {
       await withDeadline(this.#deps.clock, groupTimes.confirmMs, 'listing groups', refresh, { signal })
@@ -77,30 +79,31 @@ export class Tails {
   /** `fillMax` is the share of a group's limits that may be used. */
   #hasRoom(key: string, { kind, sizeBytes, fillMax }: { kind: Kind; sizeBytes: number; fillMax: number }): boolean {
     const { local, groups, self } = this.#deps
-    const pin = this.#set.records.get(key)
+    const pin = this.#known.records.get(key)
     const localGroup = local.get(key)
-    if (!pin || !localGroup?.isMine || localGroup.pin.cid !== pin.cid) return false
-    if (pin.group.kind !== kind || !isWanted(pin)) return false
+    if (!pin || !localGroup?.isMine) return false
 
-    // A machine whose folder has become lean still holds the groups that no other member can take. Do not enlarge them.
-    if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false
+    const hasRecordedRevision = localGroup.pin.cid === pin.cid
+    if (!hasRecordedRevision || pin.group.kind !== kind || !isWanted(pin)) return false
 
-    return pin.group.blocks < groupLimits.blocksMax * fillMax && pin.sizeBytes + sizeBytes <= groups.bytesMax * fillMax
+    // A machine that should no longer hold a group keeps it while no other member can take it. Do not enlarge it then.
+    const isUnwillingHolder = pin.holders.includes(self) && pin.group.placement.excluded.includes(self)
+    if (isUnwillingHolder) return false
+
+    const hasBlockRoom = pin.group.blocks < groupLimits.blocksMax * fillMax
+    return hasBlockRoom && pin.sizeBytes + sizeBytes <= groups.bytesMax * fillMax
   }
 }
 
 /** All groups of folders use this request ID, so that removing and restoring a folder works as it does for pins. */
 const requestId = 'folder'
 
+/** The record of an empty group. `placement` is told which members have some of the folder's content already. */
 export async function newGroup(
   records: ReadonlyMap<string, GroupPin>,
   { self, clock }: Pick<TailsDeps, 'self' | 'clock'>,
   { kind, placement }: { kind: Kind; placement: (holding: ReadonlySet<PeerId>) => Promise<Placement> },
 ): Promise<GroupPin> {
-  // Find the members that have some of the folder: the holders of its data groups. For an index group, or a group that
-  // has no holders yet, use the members that its placement asks first.
-  const membersWithContent = ({ holders, group }: GroupPin): readonly PeerId[] =>
-    holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
   const holding = new Set([...records.values()].flatMap(membersWithContent))
 
   const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
@@ -109,8 +112,13 @@ export async function newGroup(
   let pin: GroupPin = { cid: '', sizeBytes: 0, pinRequests: [pinRequest], ended: [], holders: [], group }
   if (kind !== 'index') return pin
 
-  // A new index group inherits the other groups' locks. A future holder needs some folder state to read locked data,
-  // and the state that was locked may be in no group by then.
+  // An index group stores the folder's file list, which is needed to read locked files. The list that was locked may
+  // leave all groups later, so each new index group inherits the locks of the others.
   for (const other of records.values()) pin = withNotices(pin, inherited(other.group.locks, clock.nowMs()))
   return pin
+}
+
+/** The holders of a data group. For any other group, or one without holders, the members that it prefers as holders. */
+function membersWithContent({ holders, group }: GroupPin): readonly PeerId[] {
+  return holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
 }

@@ -1,9 +1,8 @@
-// *Proven time* is elapsed time that a jump of one machine's clock cannot advance. Versions, the trash, custody and
-// locks expire by it. Its state is a *reckoning*, and reckoning.ts has the decisions. This class keeps that state on
-// disk, and reads the clocks of other members (*witnesses*), which must confirm any gap such as a stop or a sleep.
+// Counts elapsed time in such a way that a wrong clock cannot make versions, the trash or locks expire early.
 //
-// Three clocks are used: this machine's wall clock (`clock.nowMs`), its monotonic clock, which measures how long the
-// peer has run, and cluster time (`time.nowMs`), the median of the members' wall clocks.
+// Time counts while the peer runs, as its monotonic clock measures it. If the wall clock is further ahead, as after a
+// stop or a sleep, that *gap* counts only once the clocks of other members (*witnesses*) confirm it. reckoning.ts has
+// the arithmetic. This class stores the count (a `Reckoning`) and reads the witnesses' clocks.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../../base/abort.ts'
@@ -20,12 +19,15 @@ import type { PassedTime } from '../retention.ts'
 import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, unprovenMs } from './reckoning.ts'
 
 type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership' | 'log'> & {
+  /** The median of the members' wall clocks. */
   time: ClusterTime
   presence: Presence
   peers: PinClient
 }
 
 const row = 'passed-time'
+/** How often the witnesses' clocks are read even if there is no gap. */
+const compareEveryMs = pinTimes.clockStoredEveryMs
 
 /** How far a member's wall clock is ahead of the local monotonic clock. */
 interface ClockOffset {
@@ -55,6 +57,7 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     return this.#countUpToNow().elapsedMs
   }
 
+  /** Includes a gap that the witnesses have yet to confirm. */
   get elapsedAtMostMs(): number {
     const reckoning = this.#countUpToNow()
     return reckoning.elapsedMs + unprovenMs(reckoning, this.#deps.clock.nowMs())
@@ -93,8 +96,12 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
 
     if (isWorthStoring(this.#countUpToNow(), this.#stored)) await this.store()
 
-    const isWaiting = witnesses.length > 0 && this.#isComparisonDue(witnesses)
-    return isWaiting ? { next: 'later', delayMs: pinTimes.clockAskAgainMs } : whileActive(pinTimes.clockDriftMs)
+    // A comparison that is still due means that some witness has not answered.
+    const mustAskAgain = witnesses.length > 0 && this.#isComparisonDue(witnesses)
+    if (mustAskAgain) return { next: 'later', delayMs: pinTimes.clockAskAgainMs }
+
+    const checkForGapEveryMs = pinTimes.clockDriftMs
+    return whileActive(checkForGapEveryMs)
   }
 
   /** Counts a gap if the witnesses' clocks confirm it, and discards it otherwise. */
@@ -141,16 +148,18 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   #isComparisonDue(witnesses: readonly PeerId[]): boolean {
     const { clock } = this.#deps
     const reckoning = this.#countUpToNow()
-    if (unprovenMs(reckoning, clock.nowMs()) > 0) return true
-    if (clock.monotonicMs() - this.#comparedAtMs >= pinTimes.clockStoredEveryMs) return true
+    const hasGap = unprovenMs(reckoning, clock.nowMs()) > 0
+    if (hasGap) return true
+    if (clock.monotonicMs() - this.#comparedAtMs >= compareEveryMs) return true
 
-    return witnesses.some((peer) => !reckoning.members.some(([known]) => known === peer))
+    const wasReadBefore = (peer: PeerId): boolean => reckoning.members.some(([known]) => known === peer)
+    return !witnesses.every(wasReadBefore)
   }
 
   /** Undefined if the member does not answer. */
   async #readClockOf(peer: PeerId, signal: AbortSignal): Promise<ClockOffset | undefined> {
     const { peers, clock } = this.#deps
-    // Every answer has the member's time, so any request will do. `used` asks for its used space.
+    // Every answer has the member's time, so any request will do. This one is `used`, whose answer is called `noted`.
     const answer = await peers
       .ask(peer, { kind: 'used' }, 'noted', { signal })
       .catch(logged(this.#deps.log, 'ask a member for its time', signal))
@@ -167,8 +176,8 @@ function isWorthStoring(current: Reckoning, stored: Reckoning | undefined): bool
 }
 
 /**
- * A text that changes when a clock has jumped or another member's clock was read, but not when time merely passes.
- * `zeroMs` and `lows` record the jumps. The lows are rounded, so that a slight difference causes no write.
+ * A text that changes when a clock has jumped or a new witness was read, but not when time merely passes. `zeroMs` is
+ * the wall clock's offset from the count, and `lows` are earlier offsets, rounded so that drift causes no write.
  */
 function outlineOf({ zeroMs, members, lows }: Reckoning): string {
   const peers = members.map(([peer]) => peer).sort()
