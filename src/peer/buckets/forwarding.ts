@@ -1,10 +1,10 @@
-// Forwards a small write to the bucket's *preferred* member, which commits for the others. The bucket's *register*
-// names that member and lists the *tickets* (IDs) of recent forwarded writes. See src/folders/commits/preference.ts.
+// Forwards a small write (a put or a deletion) to the member that commits a bucket's writes for the others: the
+// *preferred* member. The bucket's *register*, the record that orders its commits, names that member.
 //
-// Forwarding takes two calls:
-// 1. The offer asks whether the member is ready. It changes nothing, so a member that ignores it is simply replaced.
-// 2. The write is valid only during the register's current *era*. If it gets no answer, the sender ends that era.
-//    After that the write can no longer be applied, and the register shows whether it was.
+// 1. An offer asks whether the member is ready. It changes nothing, so a member that ignores it is simply replaced.
+// 2. The write is sent with an ID (its *ticket*) and the current value of a counter in the register (the *era*).
+// 3. If the write gets no answer, the sender raises the era, after which the write can no longer be applied. The
+//    register lists the tickets of recent writes, and so shows whether it was applied before that.
 import { sameBytes } from '../../base/bytes.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { RecordsError } from '../../content/records/errors.ts'
@@ -15,6 +15,7 @@ import type { Committer } from '../../folders/commits/committer.ts'
 import { commitLimits, commitTimes } from '../../folders/commits/limits.ts'
 import { outcomeOf } from '../../folders/commits/register.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
+import type { State } from '../../folders/map/types.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { isCommit } from '../../folders/state/writers.ts'
 import { levelIn } from '../../network/rights/state.ts'
@@ -73,6 +74,7 @@ export class ForwardedWrite {
   }
 
   #isWorthwhile(): boolean {
+    // Forwarding makes the local state fall behind, which a folder with a directory or a mount must not do (`mayLag`).
     if (!this.#committer.mayForward || !this.#folder.mayLag) return false
 
     // Larger content would make the preferred member's link the limit of the whole cluster.
@@ -83,17 +85,12 @@ export class ForwardedWrite {
   async #findPreferred(signal: AbortSignal): Promise<Ready | undefined> {
     const { preference, view } = this.#committer
     const { self, state: sharedState } = this.#folder
-
-    // The offer lists the changes seen here that did not come through the bucket, such as edits in a directory. The
-    // preferred member declines if it lacks one, because the write would then conflict with it.
-    const edits = [...sharedState.state.vector].filter(([writer, count]) => !isCommit({ writer, count }))
-    const offer = { type: 'offer', id: view.id, key: this.#write.key, edits } as const
+    const offer = { type: 'offer', id: view.id, key: this.#write.key, edits: editCountsOf(sharedState.state) } as const
 
     for (let attempt = 0; attempt < commitLimits.offersMax; attempt++) {
-      // `choose` falls back to this member if the register names no usable one. In that case, read the register again
-      // first, since another member may have taken over already.
-      const isFallback = preference.choose() !== preference.register?.preferred?.peer
-      if (isFallback) await view.sync(signal)
+      // Before this member takes over from an unusable one, it rereads the register: another may have done so already.
+      const isNamedMemberUsable = preference.choose() === preference.register?.preferred?.peer
+      if (!isNamedMemberUsable) await view.sync(signal)
 
       const peer = preference.choose()
       if (peer === self) return undefined
@@ -106,6 +103,7 @@ export class ForwardedWrite {
     return undefined
   }
 
+  /** Tests a conditional write, such as one with If-Match, against the object that the preferred member has. */
   #conditionHoldsFor(current: ObjectInfo | undefined): boolean {
     try {
       this.#write.check?.(current)
@@ -133,13 +131,14 @@ export class ForwardedWrite {
       return { latest: answer.object ?? marker, configuration: answer.configuration }
     }
 
-    // There was no answer. End the era, and look for the ticket in the register. It lists only recent tickets, so the
-    // outcome is unknown if it has dropped `lastTicket` too, which was the newest one at the time of the offer.
+    // There was no answer. Make sure that the write cannot be applied later, and find out whether it has been.
     preference.avoid(peer)
     const register = await this.#committer.endEra(era)
     const outcome = outcomeOf(register, ticket, lastTicket)
     if (outcome === 'unknown') throw unconfirmed()
-    return outcome === 'applied' ? { latest: await this.#findVersion() } : undefined
+    if (outcome === 'dropped') return undefined
+
+    return { latest: await this.#findVersion() }
   }
 
   async #objectToSend(): Promise<Extract<ForwardRequest, { type: 'write' }>['object']> {
@@ -164,6 +163,8 @@ export class ForwardedWrite {
     const { key, object } = this.#write
     const { nodes, state } = this.#folder.state
     const versions = await KeyVersions.of(nodes, state, key)
+
+    // A deletion has no `object`. It leaves a version (a delete marker) only in a bucket with versioning.
     if (!object && !versions.settings.versioning) return undefined
 
     const matchesWrite = (version: ObjectInfo | DeleteMarker): boolean => {
@@ -187,6 +188,14 @@ export class ForwardedWrite {
       return undefined
     }
   }
+}
+
+/**
+ * For each writer, the count of its changes that did not come through the bucket, such as edits in a directory. The
+ * preferred member declines an offer if it lacks one of them, because the write would then conflict with it.
+ */
+function editCountsOf({ vector }: State): [string, number][] {
+  return [...vector].filter(([writer, count]) => !isCommit({ writer, count }))
 }
 
 function unconfirmed(): Error {

@@ -12,23 +12,21 @@ import {
   databaseOf,
   type Examined,
   hasDatabaseSize,
-  hasJournalMagic,
   inTransactionText,
-  isCleared,
   isHotJournal,
   isJournalOf,
   journalPaths,
 } from '../../folders/disk/sqlite/journals.ts'
-import { indexWal, walHeaderBytes } from '../../folders/disk/sqlite/wal.ts'
+import { walHeaderBytes } from '../../folders/disk/sqlite/wal.ts'
 import type { ContentReader } from './content-reader.ts'
 import type { EntryCache } from './entry-cache.ts'
-import { overwrite, within } from './extents.ts'
-import { type Content, type Inode, type Place, setInode } from './inode.ts'
+import type { Content, Place } from './inode.ts'
 import type { MountJournal } from './journal.ts'
 import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
 import type { Overlay } from './overlay.ts'
 import type { StagedFiles } from './staging.ts'
+import { mergedWithLog, removeJournals, replaceContent } from './wal-merge.ts'
 
 interface DatabasesDeps {
   clock: Clock
@@ -78,7 +76,8 @@ export class MountDatabases {
       // `baseTag` identifies the shared version on which the staged log is based, and is null if there was none.
       const sharedLog = await entries.lookup(path)
       const isSharedLogUnchanged = (sharedLog?.tag ?? null) === baseTag
-      if (isSharedLogUnchanged && database.inode.mtimeMs <= inode.mtimeMs) this.#pin(database)
+      const isLogUpToDate = isSharedLogUnchanged && database.inode.mtimeMs <= inode.mtimeMs
+      if (isLogUpToDate) this.#pin(database)
     }
   }
 
@@ -104,8 +103,8 @@ export class MountDatabases {
   async settle(onChanged: (places: Place[]) => void): Promise<string | undefined> {
     let why: string | undefined
     for (const path of this.#dueDatabases()) {
-      const isBlocked = await this.#mergeJournals(path, onChanged)
-      if (isBlocked) why ??= `'${path}': ${inTransactionText}`
+      const outcome = await this.#mergeJournals(path, onChanged)
+      if (outcome === 'blocked') why ??= `'${path}': ${inTransactionText}`
     }
 
     return why
@@ -118,7 +117,7 @@ export class MountDatabases {
     const paths = new Set<string>()
 
     for (const { path, inode, isPinned } of overlay.changed) {
-      // The changed path may be a database.
+      // The changed path may be a database. Its content is `stored` once the folder has exactly these bytes.
       const isWritten = inode?.type === 'file' && !inode.content.stored && hasDatabaseSize(inode.content)
       if (isWritten) this.#writtenAtMs.set(path, nowMs)
       if (isPinned || (isWritten && this.#hasJournal(path))) paths.add(path)
@@ -143,9 +142,9 @@ export class MountDatabases {
 
   /**
    * Merges one database's write-ahead log into it, removes its journals and unpins it. Does nothing while they are in
-   * use. If an interrupted transaction has left a hot journal, it pins the database instead and returns true.
+   * use. If an interrupted transaction has left a hot journal, the database is blocked, and is pinned instead.
    */
-  async #mergeJournals(path: string, onChanged: (places: Place[]) => void): Promise<boolean> {
+  async #mergeJournals(path: string, onChanged: (places: Place[]) => void): Promise<'merged' | 'in use' | 'blocked'> {
     const { overlay } = this.#deps
     using holds = new DisposableStack()
     const places: Place[] = []
@@ -159,19 +158,18 @@ export class MountDatabases {
       Boolean(database.inode?.writers) ||
       journals.some(({ inode }) => inode?.handles) ||
       places.some(({ inode }, at) => inode?.content !== initialContents[at])
-    if (isInUse()) return false
+    if (isInUse()) return 'in use'
 
     const headers = await this.#headersOf(journals, database)
-    const isHot = headers.values().some(isHotJournal)
-    const hasLogToMerge = !isHot && headers.has(wal)
-    const log = hasLogToMerge ? wal.inode : undefined
-    const merged = log && (await this.#mergedWithLog(database.inode!.content, log.content))
-    if (isInUse()) return false
-
-    if (isHot) {
+    if (headers.values().some(isHotJournal)) {
+      if (isInUse()) return 'in use'
       this.#pin(database)
-      return true
+      return 'blocked'
     }
+
+    const log = headers.has(wal) ? wal.inode : undefined
+    const merged = log && (await mergedWithLog(this.#deps, database.inode!.content, log.content))
+    if (isInUse()) return 'in use'
 
     this.#unpin(database)
     if (merged) replaceContent(database.inode!, merged, log.mtimeMs)
@@ -180,7 +178,7 @@ export class MountDatabases {
     const removed = removeJournals(headers)
     if (removed.length > 0) onChanged(merged ? [database, ...removed] : removed)
 
-    return false
+    return 'merged'
   }
 
   /** Reads the header of each of these files that really is a journal of the database. */
@@ -194,32 +192,6 @@ export class MountDatabases {
       if (await this.isJournal(place.path, content)) headers.set(place, await this.#examined(content).header())
     }
     return headers
-  }
-
-  /** The database's content with the log's committed pages applied; undefined if the log has no commit. */
-  async #mergedWithLog(database: Content, log: Content): Promise<Content | undefined> {
-    const { contents, staging } = this.#deps
-
-    const read = (offset: number, length: number): Promise<Uint8Array> => contents.bytes(log, offset, length)
-    const index = await indexWal({ read }, await read(0, walHeaderBytes))
-    if (!index) return undefined
-
-    const { pageBytes, pages, offsets } = index
-    const content = { sizeBytes: pages * pageBytes, extents: within(database.extents, 0, pages * pageBytes) }
-
-    // Copy the latest version of each page from the log into a new staged file, and lay it over the database.
-    const file = staging.create()
-    using _ = { [Symbol.dispose]: () => staging.close(file) }
-    for (const [page, offset] of offsets) {
-      if (page > pages) continue
-
-      const start = (page - 1) * pageBytes
-      const written = staging.write(file, await read(offset, pageBytes), start)
-      if (written < pageBytes) throw new Error('the disk is full')
-      overwrite(content.extents, [start, start + pageBytes, file.name])
-    }
-
-    return content
   }
 
   #pin(place: Place): void {
@@ -251,26 +223,4 @@ export class MountDatabases {
 /** True for a write-ahead log that is longer than its header, and so may have commits that its database lacks. */
 export function isLogWithPages(path: string, { sizeBytes }: Pick<Content, 'sizeBytes'>): boolean {
   return path === `${databaseOf(path)}-wal` && sizeBytes > walHeaderBytes
-}
-
-/** Removes the journals whose header is SQLite's or has been cleared, and returns their places. */
-function removeJournals(headers: ReadonlyMap<Place, Uint8Array>): Place[] {
-  const removed: Place[] = []
-  for (const [place, header] of headers) {
-    if (hasJournalMagic(header) || isCleared(header)) removed.push(place)
-  }
-
-  for (const place of removed) setInode(place, undefined)
-  return removed
-}
-
-/** Sets the merged content. Clearing `isTouched` lets the next open detect that the kernel's cached size is stale. */
-function replaceContent(inode: Inode, content: Content, mtimeMs: number): void {
-  Object.assign(inode, {
-    content,
-    saved: content,
-    closed: content,
-    isTouched: false,
-    mtimeMs: Math.max(inode.mtimeMs, mtimeMs),
-  })
 }

@@ -4,6 +4,7 @@
 import type { Readable } from 'node:stream'
 import { Dicer } from '@fastify/busboy'
 import { invalid } from '../foreign-call.ts'
+import { boundaryOf, describePart, type Headers } from './multipart-headers.ts'
 
 export interface Part {
   /** The media type, in lower case. */
@@ -15,27 +16,22 @@ export interface Part {
   content: AsyncIterable<Uint8Array>
 }
 
-type Headers = Record<string, string[] | undefined>
+/** The body becomes one sequence of events. Each part has its headers, then its bytes, and then its end. */
 type Event = { headers: Headers } | { bytes: Uint8Array } | 'end of part'
-
-const boundaryMax = 200
 
 /**
  * Yields each part, and finishes only once both the closing boundary and the end of the body have been read. Throws
  * REQUEST_INVALID, and passes on errors from reading the body.
  */
 export async function* partsOf(contentType: string | undefined, body: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
-  const boundary = /^multipart\//i.test(contentType ?? '') ? parametersOf(contentType!).get('boundary') : undefined
-  if (!boundary || boundary.length > boundaryMax) throw invalid('the files must be sent as multipart/form-data')
-
-  // This loop and each `PartReader` share one iterator. The loop sees only the start of each part, because the reader
-  // takes all other events up to the part's end.
-  const events = eventsOf(boundary, body)
+  const events = eventsOf(boundaryOf(contentType), body)
 
   try {
-    for await (const event of events) {
-      const headers = typeof event === 'object' && 'headers' in event ? event.headers : {}
-      const description = describePart(headers)
+    // This loop takes the first event of each part. The `PartReader` takes the others from the same iterator.
+    for await (const firstEvent of events) {
+      // `describePart` refuses a part that has no headers.
+      const hasHeaders = typeof firstEvent === 'object' && 'headers' in firstEvent
+      const description = describePart(hasHeaders ? firstEvent.headers : {})
 
       const reader = new PartReader(events)
       yield { ...description, content: reader.content() }
@@ -75,16 +71,6 @@ class PartReader {
   }
 }
 
-function describePart(headers: Headers): Omit<Part, 'content'> {
-  const [disposition] = headers['content-disposition'] ?? []
-  if (disposition === undefined) throw invalid('a part of the request has no Content-Disposition')
-
-  const { name = '', filename = '' } = Object.fromEntries(parametersOf(disposition))
-  const [contentType = ''] = headers['content-type'] ?? []
-  const [type = ''] = contentType.split(';')
-  return { type: type.trim().toLowerCase(), name, filename }
-}
-
 async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): AsyncGenerator<Event, undefined> {
   const splitter = new Dicer({ boundary })
   const events: Event[] = []
@@ -92,19 +78,7 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
     splitter.on('finish', () => resolve(true)).on('error', () => resolve(false))
   })
 
-  splitter.on('part', (part: Readable) => {
-    part.on('header', (headers: Headers) => events.push({ headers })).on('error', () => {})
-
-    // Intercept `push` to record the bytes in their original order. 'data' events would fire later, and the events of
-    // different parts could be out of order.
-    const push = part.push.bind(part)
-    part.push = (bytes: Buffer | null): boolean => {
-      events.push(bytes ? { bytes } : 'end of part')
-      if (bytes === null) return push(null)
-      return true
-    }
-    part.resume()
-  })
+  splitter.on('part', (part: Readable) => collectEvents(part, events))
 
   for await (const piece of body) {
     if (splitter.writable) await new Promise((resolve) => splitter.write(piece, resolve))
@@ -116,20 +90,19 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
   yield* events
 }
 
-/** The parameters of a header such as `form-data; name="file"`. Throws REQUEST_INVALID. */
-function parametersOf(header: string): Map<string, string> {
-  // The pattern matches `; name="quoted"` or `; name=bare`. It is sticky, so it stops at the first other text.
-  const parameter = /;\s*([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^;"\s]*))\s*/gy
-  const text = header.replace(/^[^;]*/, '')
+/** Appends a part's events to `events` at the moment when the splitter produces them. */
+function collectEvents(part: Readable, events: Event[]): void {
+  part.on('header', (headers: Headers) => events.push({ headers }))
+  // The splitter reports a truncated body itself.
+  part.on('error', () => {})
 
-  const parameters = new Map<string, string>()
-  let parsedLength = 0
-  for (const [whole, name = '', quoted, bare = ''] of text.matchAll(parameter)) {
-    const unescaped = quoted?.replace(/\\([()<>@,;:\\"/[\]?=])/g, '$1')
-    parameters.set(name.toLowerCase(), unescaped ?? bare)
-    parsedLength += whole.length
+  // 'data' events would fire later, and could mix up the order of different parts. So replace `push`, with which the
+  // splitter hands bytes to the part's stream. It pushes null at the end.
+  const originalPush = part.push.bind(part)
+  part.push = (bytes: Buffer | null): boolean => {
+    events.push(bytes ? { bytes } : 'end of part')
+    if (bytes === null) return originalPush(null)
+    return true
   }
-
-  if (!/^;?\s*$/.test(text.slice(parsedLength))) throw invalid('a multipart header has malformed parameters')
-  return parameters
+  part.resume()
 }

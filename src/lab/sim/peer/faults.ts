@@ -2,15 +2,16 @@
 // bit rot: silent corruption of stored blocks. `random.unit() < 0.3` is true with a probability of 30%.
 //
 // In the `World`, `ledger` is the simulator's own list of the copies of each block. `versions` is the workload that
-// edits files and checks their history (../history/), and `pool` is the one that adds pins (../pool/).
-import type { CID } from 'multiformats/cid'
+// edits files and checks their history (../history/), and `pool` is the one that adds pins (../pool/). `storage` maps
+// each storage machine to the ticket with which it joined. `users.abandon` gives up a stopped machine's operations.
 import { dayMs } from '../../../base/quantities.ts'
-import { reveal } from '../../../core/sealed.ts'
+import type { Random } from '../../../base/random.ts'
 import type { Part } from '../history/snapshots.ts'
 import { seconds } from '../history.ts'
 import { pick } from '../random.ts'
 import { addDisks, loseDisk, removeDisk, unplugDisk } from './data-disks.ts'
 import type { Peer } from './program.ts'
+import { rot, sampleOfHeldBlocks } from './rot.ts'
 import type { World } from './world.ts'
 
 export type FaultName = keyof typeof faultTable
@@ -47,7 +48,7 @@ export const faultTable = {
    */
   isolate({ cluster, history, ledger, random }) {
     const members = ledger.members()
-    const forMs = 40_000 + 80_000 * random.unit()
+    const forMs = randomMs(random, 40_000, 120_000)
     const side = members.filter(() => random.unit() < 0.4).slice(0, Math.floor(members.length / 2))
     if (side.length === 0) return
 
@@ -56,7 +57,7 @@ export const faultTable = {
     cluster.time.schedule(forMs, () => cluster.fabric.heal())
   },
   switchOff({ cluster, history, faults, users, random }, peer) {
-    const forMs = 30_000 + 120_000 * random.unit()
+    const forMs = randomMs(random, 30_000, 150_000)
     history.event(`${peer.name} is switched off for ${seconds(forMs)} s`)
     void cluster.stop(peer).then(() => {
       users.abandon(peer)
@@ -77,7 +78,7 @@ export const faultTable = {
     if (random.unit() < 0.3) return
 
     const victim = pick(random, cluster.peers)
-    cluster.time.schedule(500 * random.unit() ** 2, () => {
+    cluster.time.schedule(mostlyShortMs(random, 500), () => {
       if (users.isWorking) faults.cutPowerInWrite(victim)
     })
   },
@@ -120,7 +121,7 @@ export const faultTable = {
       cluster.skew(peer, by * 365 * dayMs)
     }
     jump(years)
-    if (random.unit() < 0.8) cluster.time.schedule(2_000 + 90_000 * random.unit() ** 2, () => jump(-years))
+    if (random.unit() < 0.8) cluster.time.schedule(2_000 + mostlyShortMs(random, 90_000), () => jump(-years))
   },
   saveOften: ({ versions }, peer) => versions!.saveOften(peer),
   /** Fills the folder's disk for a while, and half of the time also the disk of the home directory. */
@@ -135,16 +136,18 @@ export const faultTable = {
       if (withHome) peer.disk.faults.isFull = isFull
     }
     setDisksFull(true)
-    cluster.time.schedule(2_000 + 18_000 * random.unit(), () => setDisksFull(false))
+    cluster.time.schedule(randomMs(random, 2_000, 20_000), () => setDisksFull(false))
   },
   /** Starts making the folder private. Some machines lose power or run out of space during the conversion. */
-  convert({ conversion, cluster, faults, random }) {
-    if (!cluster.peers[0]!.run?.clock.asleep) void conversion!.convert()
+  convert({ conversion, cluster, faults, users, random }) {
+    // The first machine is the one that converts the folder.
+    const converter = cluster.peers[0]!
+    if (!converter.run?.clock.asleep) void conversion!.convert()
 
     const victims = cluster.peers.filter(() => random.unit() < 0.4)
     for (const peer of victims) {
-      cluster.time.schedule(4_000 * random.unit() ** 2, () => {
-        if (!conversion!.stage.users.isWorking) return
+      cluster.time.schedule(mostlyShortMs(random, 4_000), () => {
+        if (!users.isWorking) return
         if (random.unit() < 0.7) faults.cutPowerInWrite(peer)
         else faults.fill(peer)
       })
@@ -166,39 +169,11 @@ function rollBack({ versions, faults }: World, peer: Peer, part: Part): void {
   versions!.snapshots.rollBack(peer, part, faults, editFileAndName)
 }
 
-function sampleOfHeldBlocks({ random }: World, { disk }: Peer, share: number): CID[] {
-  return disk.blocks.held().filter(() => random.unit() < share)
+function randomMs(random: Random, leastMs: number, mostMs: number): number {
+  return leastMs + (mostMs - leastMs) * random.unit()
 }
 
-/**
- * Corrupts some of these blocks on `peer`. Content of the pool workload may always be corrupted, since only that
- * workload's checks tolerate losses. Any other block is corrupted only if two other machines have it, or if
- * `rotsAnything` is set.
- */
-function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
-  // If the run has a private folder, this tracks under which CIDs each machine stores its blocks.
-  const privateBlocks = rights?.witness.disks
-  privateBlocks?.update()
-
-  const others = cluster.peers.filter((other) => other !== peer && !faults.gone.has(other))
-  const holds = (other: Peer, cid: CID): boolean => {
-    if (other.disk.blocks.holds(cid)) return true
-    if (!privateBlocks) return false
-
-    // A block of the private folder may be stored under another CID, as plaintext or as ciphertext.
-    const plainCid = reveal(cid)
-    const storedCids = privateBlocks.namesOn(other, plainCid)
-    return storedCids.length > 0
-  }
-  const mayRot = (cid: CID): boolean => {
-    if (shape.rotsAnything || pool?.dags.isContent(cid)) return true
-    return others.filter((other) => holds(other, cid)).length >= 2
-  }
-
-  const rotten = ledger.rot(peer, cids.filter(mayRot))
-  if (rotten.length === 0) return
-
-  const names = rotten.map((cid) => pool?.dags.nameOf(cid) ?? cid)
-  const what = names.length > 3 ? `${names.length} blocks` : names.join(', ')
-  history.event(`${peer.name} has bit rot in ${what}`)
+/** A random delay that is usually short: half of the time it is less than a quarter of `mostMs`. */
+function mostlyShortMs(random: Random, mostMs: number): number {
+  return mostMs * random.unit() ** 2
 }

@@ -4,7 +4,7 @@
 import { basename, dirname, join } from 'node:path'
 import type { GetOptions, Got } from '../../../api/content.ts'
 import { logged } from '../../../base/failures.ts'
-import { describe, futurePath, makeFolders, readFolder } from '../../../content/files/system/disk.ts'
+import { futurePath, describe as lstat, makeFolders, readFolder } from '../../../content/files/system/disk.ts'
 import { downloadPrefix } from '../../../content/files/write/temporary.ts'
 import type { WriteOptions } from '../../../content/files/write/write.ts'
 import { fetchingAndWriting } from '../../../core/progress.ts'
@@ -34,15 +34,20 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
   const hasHome = !(await home.isMissing())
   const storeDirectory = storeDirectoryFor(deps, target.path, { hasHome })
 
-  // A name clash is harmless only if an earlier attempt created the target. Without a store there was no such attempt,
-  // so fail before creating one. Otherwise `claimTarget` decides below.
-  if (target.hasNameClash && !(await describe(storeDirectory))) throw takenName(target.path)
+  // An existing directory may be written to only if an earlier attempt created it, which the store would record.
+  // Without a store, fail before creating one.
+  if (target.hasNameClash) {
+    const storeStats = await lstat(storeDirectory)
+    if (!storeStats) throw takenName(target.path)
+  }
   await makeFolders(dirname(target.path))
 
   // This is a function so that the store is closed before the cleanup below.
   const write = async (): Promise<Got> => {
     await using guestStore = await openGuestStore(deps, storeDirectory, options)
-    const isCreatedByDownload = await claimTarget(guestStore, target.path, [visit.ticket.secret, shown.root.toString()])
+    // An earlier attempt counts if it had the same ticket or the same content.
+    const sources = [visit.ticket.secret, shown.root.toString()]
+    const isCreatedByDownload = await claimTarget(guestStore, target.path, sources)
     if (target.hasNameClash && !isCreatedByDownload) throw takenName(target.path)
 
     const download = new GuestDownload(deps, guestStore.store.readable, { visit, dialog, shown }, options)
@@ -51,6 +56,8 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
       output: target.path,
       isCreatedByDownload,
     })
+
+    // The store is kept for later downloads, but the fetched blocks are no longer needed.
     if (hasHome) await guestStore.store.gc({})
     return got
   }
@@ -76,17 +83,18 @@ function storeDirectoryFor({ home }: GuestDeps, targetPath: string, { hasHome }:
  */
 async function targetOf(shown: Shown, output: string | undefined): Promise<{ path: string; hasNameClash: boolean }> {
   const given = await futurePath(output ?? '.')
-  const isIntoDirectory = output === undefined || (!shown.isFolder && (await describe(given))?.isDirectory())
+  const isIntoDirectory = output === undefined || (!shown.isFolder && (await lstat(given))?.isDirectory())
   if (!isIntoDirectory) return { path: given, hasNameClash: false }
 
   const path = join(given, localNameOf(shown))
-  return { path, hasNameClash: (await describe(path))?.isFile() === false }
+  const existing = await lstat(path)
+  return { path, hasNameClash: existing !== undefined && !existing.isFile() }
 }
 
 /** True if the target is new, or was created for one of these `sources`. For a new target, records them. */
 async function claimTarget({ store }: GuestStore, path: string, sources: readonly string[]): Promise<boolean> {
   const table = store.table('sources')
-  if (await describe(path)) return sources.some((source) => table.get(source) !== undefined)
+  if (await lstat(path)) return sources.some((source) => table.get(source) !== undefined)
 
   const earlier = Array.from(table.range({}), ([source]) => ({ delete: source }))
   const current = sources.map((source) => ({ put: source, value: Uint8Array.of(1) }))
@@ -94,6 +102,7 @@ async function claimTarget({ store }: GuestStore, path: string, sources: readonl
   return true
 }
 
+/** Writes the content to `output`, and then closes the download. */
 async function writeDownload(
   { clock, random }: GuestDeps,
   { store, pieces }: GuestStore,
@@ -126,7 +135,7 @@ async function removeOldStores(deps: GuestDeps): Promise<void> {
 
   for (const { name } of (await readFolder(storesDirectory)).entries) {
     const storeDirectory = join(storesDirectory, name)
-    const stats = await describe(storeDirectory)
+    const stats = await lstat(storeDirectory)
     const isOld = stats && deps.clock.nowMs() - stats.mtimeMs > guestTimes.keepMs
     if (isOld) await removeGuestStore(deps, storeDirectory)
   }
