@@ -49,8 +49,8 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
   const { clock, room, coordinator, holder, reconciler, store } = deps
   // The fields that begin every answer.
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
-  // A plain acknowledgement. Only the answer to `used` fills in the undefined fields.
-  const noted = () =>
+  // Only the answer to `used` fills in the undefined fields.
+  const acknowledgement = () =>
     ({
       ...head(),
       kind: 'noted',
@@ -70,11 +70,11 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
 
     case 'release':
       reconciler.release(request.keys)
-      return noted()
+      return acknowledgement()
 
     case 'report':
       coordinator.reported(from, request.progress)
-      return noted()
+      return acknowledgement()
 
     // Asks this peer, as the coordinator, for the state of some pins.
     case 'tell':
@@ -89,7 +89,12 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
 
     // Asks for this peer's space, and for its feature level, which says what its version of potluck supports.
     case 'used':
-      return { ...noted(), level: poolLevel, freeBytes: await room.freeBytes(), storedBytes: room.storedBytes }
+      return {
+        ...acknowledgement(),
+        level: poolLevel,
+        freeBytes: await room.freeBytes(),
+        storedBytes: room.storedBytes,
+      }
 
     case 'has':
       return {
@@ -118,12 +123,14 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
     // Asks for hashes of a list of pins, which the sender compares with its own.
     case 'digests': {
       const digests = digestsFor(deps, request, from)
+      // With `isDetailed`, the sender wants one digest for each partition instead of one for all.
       if (request.isDetailed || !digests) return { ...head(), kind: 'digests', digests }
       return { ...head(), kind: 'digests', digests: combined(digests) }
     }
 
     // Asks which of the pins that this peer coordinates lack copies, and why.
     case 'waiting': {
+      // A command is waiting for the copies, and would give up before the regular retry.
       deps.pinSets.retrySoon()
       const doubt = doubtOf(deps, request.away)
       // In a cluster with two sites, also report the content that has all its copies at one of them.
@@ -150,7 +157,7 @@ function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>
     roomBytes -= report.pin.byteLength + report.holders.length * bytesOfPlace
     if (request.isDetailed) return report
 
-    // The sender cannot read the later fields of a report, so leave them out.
+    // Without `isDetailed`, the sender does not know these fields, which were added to the format later.
     return { ...report, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
   })
 }
@@ -171,8 +178,9 @@ function digestsFor(deps: ServeDeps, request: Extract<Request, { kind: 'digests'
   const tally = records.stored?.tally
   if (!tally) return undefined
 
-  const kindsOfPins = [...provenOn(tally, from), requestedBy(from)]
-  return tally.digestsOf(kindsOfPins, partitions)
+  // The tally sorts the records into classes (summary.ts). Pick the classes that name the sender.
+  const classes = [...provenOn(tally, from), requestedBy(from)]
+  return tally.digestsOf(classes, partitions)
 }
 
 /** Why this member may be counting too many copies. `away`: members that the requester knows to be offline. */

@@ -37,10 +37,19 @@ interface Delivery {
   /** The last revision of the prefixes that the member has acknowledged; 0 for none. */
   acknowledged: number
   failures: number
-  /** The earliest time of the next report. Infinity while one is on its way. */
+  /** The earliest time of the next report, or `underWay`. */
   dueMs: number
 }
 
+/** A reported prefix, with the revision that added it and the monotonic time of that. */
+interface Prefix {
+  prefix: string
+  revision: number
+  sinceMs: number
+}
+
+/** The `dueMs` of a delivery while a report is on its way, so that no second one is sent. */
+const underWay = Number.POSITIVE_INFINITY
 const runIdBytes = 6
 const utf8BytesPerCharacterMax = 4
 
@@ -60,8 +69,7 @@ export class WatchReporter extends WakeableWorker {
   /** A random ID of this run of the peer. Revisions start over with each run. */
   readonly #runId: string
   readonly #deliveries = new Map<PeerId, Delivery>()
-  /** The reported prefixes, each with the revision that added it, and the time of that. */
-  #prefixes = new Map<string, { revision: number; sinceMs: number }>()
+  #prefixes = new Map<string, Prefix>()
   #revision = 1
 
   constructor(deps: ReportDeps) {
@@ -84,8 +92,10 @@ export class WatchReporter extends WakeableWorker {
     if (prefixes.length === this.#prefixes.size && prefixes.every((prefix) => this.#prefixes.has(prefix))) return
 
     this.#revision++
-    const added = { revision: this.#revision, sinceMs: this.#deps.clock.monotonicMs() }
-    this.#prefixes = new Map(prefixes.map((prefix) => [prefix, this.#prefixes.get(prefix) ?? added]))
+    const revision = this.#revision
+    const sinceMs = this.#deps.clock.monotonicMs()
+    const entryOf = (prefix: string): Prefix => this.#prefixes.get(prefix) ?? { prefix, revision, sinceMs }
+    this.#prefixes = new Map(prefixes.map((prefix) => [prefix, entryOf(prefix)]))
     this.wake()
   }
 
@@ -97,8 +107,7 @@ export class WatchReporter extends WakeableWorker {
     // Cancel the back-off of offline members. They get no reports now, and then get one as soon as they return.
     for (const [peer, delivery] of this.#deliveries) {
       const isOffline = membership.member(peer)?.liveness === 'dead'
-      const isUnderWay = !Number.isFinite(delivery.dueMs)
-      if (isOffline && !isUnderWay) delivery.dueMs = nowMs
+      if (isOffline && delivery.dueMs !== underWay) delivery.dueMs = nowMs
     }
 
     for (const { peer } of listeningMembers(membership)) {
@@ -116,7 +125,7 @@ export class WatchReporter extends WakeableWorker {
   async #deliver(peer: PeerId, delivery: Delivery, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#deps
     const revision = this.#revision
-    delivery.dueMs = Number.POSITIVE_INFINITY
+    delivery.dueMs = underWay
 
     try {
       await this.#report(peer, delivery.acknowledged, signal)
@@ -137,16 +146,18 @@ export class WatchReporter extends WakeableWorker {
     const { peers, audience, watchers, refresh, clock } = this.#deps
     const timeoutMs = recordTimes.recordMs
     const sentMs = clock.monotonicMs()
+
     // Ask for the writes under the prefixes that are new to this member, since the first of them was added.
-    const added = [...this.#prefixes].filter(([, { revision }]) => revision > acknowledged)
-    const earliestMs = Math.min(sentMs, ...added.map(([, { sinceMs }]) => sinceMs))
+    const added = [...this.#prefixes.values()].filter(({ revision }) => revision > acknowledged)
+    const earliestMs = Math.min(sentMs, ...added.map(({ sinceMs }) => sinceMs))
+    const watchedForMs = Math.ceil(sentMs - earliestMs)
     // The member counts back from when the request arrives, which may be up to `timeoutMs` from now.
-    const withinMs = Math.ceil(sentMs - earliestMs) + timeoutMs
+    const withinMs = watchedForMs + timeoutMs
 
     const request = {
       type: 'watch',
       watched: this.watched,
-      added: added.map(([prefix]) => prefix),
+      added: added.map(({ prefix }) => prefix),
       withinMs,
     } as const
     const answer = expect(await peers.ask(peer, request, { signal, timeoutMs }), 'watched')
@@ -159,8 +170,9 @@ export class WatchReporter extends WakeableWorker {
     const answeredMs = clock.monotonicMs()
     for (const { key, ageMs, set } of answer.recent) {
       signal.throwIfAborted()
-      const writtenByMs = answeredMs - ageMs
-      const mayBeMissed = added.some(([prefix, { sinceMs }]) => key.startsWith(prefix) && writtenByMs >= sinceMs)
+      // The answer took some time to arrive, so the write happened at this time or before.
+      const latestWriteMs = answeredMs - ageMs
+      const mayBeMissed = added.some(({ prefix, sinceMs }) => key.startsWith(prefix) && latestWriteMs >= sinceMs)
       if (mayBeMissed) await refresh(key, set)
     }
   }

@@ -14,16 +14,18 @@ import { textOf } from '../../base/bytes.ts'
 import { withExitDeferred } from '../../base/exit.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
 import { platform } from '../../base/platform.ts'
+import { BlockTotals, type Counts, type Totals } from './block-totals.ts'
 import { headProblem } from './catalog-head.ts'
+import { catalogVersions, requireKnownVersion, requireSupported } from './catalog-support.ts'
 import { Clones } from './clones.ts'
 import { commitFlusher } from './commit-flush.ts'
 import { CommitQueue, type Transactions } from './commit-queue.ts'
 import { withoutCommitTraces } from './commit-traces.ts'
 import { DeferringMap } from './deferring-map.ts'
 import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
-import { catalogDamaged, openError, StoreError, writeError } from './errors.ts'
+import { catalogDamaged, openError, writeError } from './errors.ts'
 import { guardExit } from './exit-guard.ts'
-import { diskTags, homeTag, tagOf } from './file-ids.ts'
+import { tagOf } from './file-ids.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
 import { InlineBlocks } from './inline-blocks.ts'
 import { storeLimits } from './limits.ts'
@@ -33,57 +35,15 @@ import { binaryKeys, textKeys } from './memory-map.ts'
 import type { OrderedMap } from './ordered-map.ts'
 import { ReadableMap } from './readable-map.ts'
 
-export interface Counts {
-  blocks: number
-  inlineBytes: number
-  fileBytes: number
-  referencedBytes: number
-  /** The part of the bytes above that is held for the cluster. */
-  heldBytes: number
-  /** The running total of bytes that were lost while held for the cluster. */
-  lostBytes: number
-  /** Bytes stored since the last collection, plus those that survived it only because of a lease. */
-  uncollectedBytes: number
-  /** The part of `uncollectedBytes` that was only cached for reading (cache.ts). */
-  cachedBytes: number
-}
-
 /** A block as the catalog lists it. */
 export interface Listed {
   key: Uint8Array
   entry: Entry
 }
 
-const counterByKind = {
-  inline: 'inlineBytes',
-  file: 'fileBytes',
-  cloned: 'fileBytes',
-  reference: 'referencedBytes',
-} as const
-const countNames = [
-  'blocks',
-  'inlineBytes',
-  'fileBytes',
-  'referencedBytes',
-  'heldBytes',
-  'lostBytes',
-  'uncollectedBytes',
-  'cachedBytes',
-] as const
-/**
- * Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Catalogs of earlier versions
- * are opened in place.
- */
-const formatVersion = 3
-/**
- * The format version once a disk is added. An older potluck then refuses this home directory, but still opens those
- * that never had an added disk.
- */
-const versionWithDisks = 4
-/** The format version once a table has a stored summary, which an older potluck would leave stale. */
-const versionWithSummaries = 6
 const registryRow = 'disks/registry'
-const diskPrefix = 'disk:'
+/** The value of `heldOf` (see `#isStoredHeldCountValid`) until the held blocks have been recounted. */
+const notRecounted = -1
 
 // With `eventTurnBatching` or `overlappingSync`, a failed commit rejects promises that cannot be caught and leaves
 // others pending forever. With both off, a single promise reports whether a change is durable.
@@ -92,10 +52,6 @@ export const catalogOptions = {
   eventTurnBatching: false,
   overlappingSync: false,
   mapSize: storeLimits.catalogMappedBytes,
-}
-
-function countsOf(count: (name: keyof Counts) => number): Counts {
-  return Object.fromEntries(countNames.map((name) => [name, count(name)])) as Record<keyof Counts, number>
 }
 
 /** As much of lmdb as the catalog uses, so that it also runs over a disk in memory. */
@@ -120,22 +76,7 @@ export class Catalog implements AsyncDisposable {
   readonly locations: FileLocations
   /** The tags of disks that cannot be read now. Their blocks stay listed, but `has` and `entry` do not show them. */
   readonly absentDisks = new Set<string>()
-  /** The total size of the blocks on each added disk, by the disk's tag. */
-  readonly #diskBytes = new Map<string, number>()
-  /** Called after each deferred change, so that `drain` can follow if no commit does. */
-  onDeferred = (): void => {}
-  onDrainFailure = (_error: unknown): void => {}
-  readonly #database: Environment
-  readonly #queue: CommitQueue
-  readonly #flush: (() => Promise<void>) | undefined
-  readonly #index: OrderedMap
-  /** For each lost block, the generation in which it was lost. */
-  readonly #losses: OrderedMap
-  readonly #meta: OrderedMap<number, string>
-  /** How many writers protect each block from garbage collection, by the text of its key. */
-  readonly #protectionCounts = new Map<string, number>()
-  /** Whether the current format version is known to be durable. */
-  #isFormatCurrent: boolean
+  readonly counts: Counts
   /** True from the loss of a catalog until the next collection that the user requests. */
   isRecovered: boolean
   /**
@@ -143,12 +84,27 @@ export class Catalog implements AsyncDisposable {
    * timestamp.
    */
   generation: number
-  readonly counts: Counts
   /**
    * Whether `counts.heldBytes` is valid. An older potluck does not track held blocks, so after one has written to this
    * catalog, this is false until a collection has recounted them.
    */
   knowsHeld: boolean
+  /** Called after each deferred change, so that `drain` can follow if no commit does. */
+  onDeferred = (): void => {}
+  onDrainFailure = (_error: unknown): void => {}
+
+  readonly #database: Environment
+  readonly #queue: CommitQueue
+  readonly #flush: (() => Promise<void>) | undefined
+  readonly #index: OrderedMap
+  /** For each lost block, the generation in which it was lost. */
+  readonly #losses: OrderedMap
+  readonly #meta: OrderedMap<number, string>
+  readonly #totals: BlockTotals
+  /** How many writers protect each block from garbage collection, by the text of its key. */
+  readonly #protectionCounts = new Map<string, number>()
+  /** Whether the current format version is known to be durable. */
+  #isFormatCurrent: boolean
   /** The `held` flag of an entry is ignored if it was set before this generation. */
   #heldSince: number
 
@@ -162,13 +118,10 @@ export class Catalog implements AsyncDisposable {
 
     this.#meta = root.openDB<number, string>({ name: 'meta' })
     const version = this.#meta.get('version') ?? 1
-    if (version > versionWithSummaries)
-      throw new StoreError(
-        'HOME_TOO_NEW',
-        `${directory} was written by a newer potluck; upgrade potluck to that version or later`,
-      )
-    this.#isFormatCurrent = version >= formatVersion
-    if (version >= versionWithDisks) this.#loadDiskBytes()
+    requireKnownVersion(version, directory)
+    this.#isFormatCurrent = version >= catalogVersions.base
+    this.#totals = new BlockTotals(this.#meta, { hasDisks: version >= catalogVersions.withDisks })
+    this.counts = this.#totals.counts
 
     const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
     const openMap = (name: string) =>
@@ -184,7 +137,6 @@ export class Catalog implements AsyncDisposable {
 
     this.isRecovered = this.#meta.get('recovered') === 1
     this.generation = this.#meta.get('generation') ?? 1
-    this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
 
     this.#heldSince = this.#meta.get('heldSince') ?? 0
     this.knowsHeld = this.#isStoredHeldCountValid()
@@ -193,8 +145,7 @@ export class Catalog implements AsyncDisposable {
 
   /**
    * Each `change` stores the number of blocks a second time, as `heldOf`. An older potluck, which does not track held
-   * blocks, leaves `heldOf` as it is. So the numbers differ after it has added or removed blocks. `heldOf` is -1 until
-   * the held blocks have been recounted.
+   * blocks, leaves `heldOf` as it is. So the numbers differ after it has added or removed blocks.
    */
   #isStoredHeldCountValid(): boolean {
     const { blocks } = this.counts
@@ -206,13 +157,6 @@ export class Catalog implements AsyncDisposable {
     this.generation++
     this.#heldSince = this.generation
     this.counts.heldBytes = 0
-  }
-
-  #loadDiskBytes(): void {
-    for (const tag of diskTags) {
-      const bytes = this.#meta.get(diskPrefix + tag)
-      if (bytes) this.#diskBytes.set(tag, bytes)
-    }
   }
 
   static async exists(directory: string): Promise<boolean> {
@@ -252,33 +196,6 @@ export class Catalog implements AsyncDisposable {
     return entry && !this.isAbsent(entry) ? entry : undefined
   }
 
-  isAbsent(entry: Entry): boolean {
-    return this.absentDisks.size > 0 && 'fileId' in entry && this.absentDisks.has(tagOf(entry.fileId))
-  }
-
-  /** The bytes of the blocks in the files of a disk. */
-  bytesOn(tag: string): number {
-    if (tag !== homeTag) return this.#diskBytes.get(tag) ?? 0
-    return this.#diskBytes.values().reduce((rest, bytes) => rest - bytes, this.counts.fileBytes)
-  }
-
-  get diskRegistry(): string | undefined {
-    const value = this.tables.get(registryRow)
-    return value && Buffer.from(value).toString()
-  }
-
-  async putDiskRegistry(text: string, { hasDisks }: { hasDisks: boolean }): Promise<void> {
-    await this.change(() => {
-      if (hasDisks) this.#raiseVersion(versionWithDisks)
-      this.tables.put(registryRow, Buffer.from(text))
-    })
-  }
-
-  /** Raises the format version, so that a potluck that does not maintain summaries refuses this catalog. */
-  async excludeOlderReleases(): Promise<void> {
-    await this.change(() => this.#raiseVersion(versionWithSummaries))
-  }
-
   /** Like `entry`, but also returns an entry whose disk is absent. */
   listed(key: Uint8Array): Entry | undefined {
     const bytes = this.#index.get(key)
@@ -291,32 +208,54 @@ export class Catalog implements AsyncDisposable {
     return Array.from(range, ({ key, value }) => ({ key: new Uint8Array(key), entry: decodeEntry(value) }))
   }
 
+  isAbsent(entry: Entry): boolean {
+    return this.absentDisks.size > 0 && 'fileId' in entry && this.absentDisks.has(tagOf(entry.fileId))
+  }
+
+  /** The bytes of the blocks in the files of a disk. */
+  bytesOn(tag: string): number {
+    return this.#totals.bytesOn(tag)
+  }
+
+  get diskRegistry(): string | undefined {
+    const value = this.tables.get(registryRow)
+    return value && Buffer.from(value).toString()
+  }
+
+  async putDiskRegistry(text: string, { hasDisks }: { hasDisks: boolean }): Promise<void> {
+    await this.change(() => {
+      if (hasDisks) this.#raiseVersion(catalogVersions.withDisks)
+      this.tables.put(registryRow, Buffer.from(text))
+    })
+  }
+
+  /** Raises the format version, so that a potluck that does not maintain summaries refuses this catalog. */
+  async excludeOlderReleases(): Promise<void> {
+    await this.change(() => this.#raiseVersion(catalogVersions.withSummaries))
+  }
+
   /**
    * Runs `work` in a transaction, which other queued changes may share; resolves when its changes are durable. Throws
    * STORE_FULL, STORE_FAILED, HOME_GONE.
    */
   async change<T>(work: () => T): Promise<T> {
     // The counts are kept in memory. Remember how `work` changes them, to undo that if the commit fails.
-    const countChanges = countsOf(() => 0)
-    const diskByteChanges = new Map<string, number>()
+    let changes: Totals | undefined
 
     const transaction = () => {
-      const countsBefore = { ...this.counts }
-      const diskBytesBefore = new Map(this.#diskBytes)
+      const before = this.#totals.copy()
 
       // Raise the version first, because LMDB keeps the changes of work that throws.
-      if (!this.#isFormatCurrent) this.#raiseVersion(formatVersion)
+      if (!this.#isFormatCurrent) this.#raiseVersion(catalogVersions.base)
       const result = work()
 
-      for (const name of countNames) countChanges[name] = this.counts[name] - countsBefore[name]
-      for (const [tag, bytes] of this.#diskBytes) diskByteChanges.set(tag, bytes - (diskBytesBefore.get(tag) ?? 0))
+      changes = this.#totals.changesSince(before)
       this.#putMeta()
       return result
     }
 
     const undo = () => {
-      for (const name of countNames) this.counts[name] -= countChanges[name]
-      for (const [tag, bytes] of diskByteChanges) this.#diskBytes.set(tag, this.bytesOn(tag) - bytes)
+      if (changes) this.#totals.subtract(changes)
     }
 
     const result = await this.#commit(() => this.#queue.commit(transaction, { reads: true }), undo)
@@ -367,11 +306,11 @@ export class Catalog implements AsyncDisposable {
     if (this.#queue.length > 0) await this.changeTables(() => {}).catch(this.onDrainFailure)
   }
 
-  async #commit<T>(transaction: () => Promise<T>, onFailure?: () => void): Promise<T> {
+  async #commit<T>(commitQueued: () => Promise<T>, onFailure?: () => void): Promise<T> {
     using _quiet = withoutCommitTraces()
     let isCommitted = false
     try {
-      const result = await withExitDeferred(transaction)
+      const result = await withExitDeferred(commitQueued)
       isCommitted = true
       // If the flush fails because the catalog's file is gone, report that instead of the flush's error.
       if (this.#flush) await this.#flush().finally(() => this.home.requireCatalog())
@@ -393,10 +332,10 @@ export class Catalog implements AsyncDisposable {
     const values: Record<string, number> = {
       ...this.counts,
       heldSince: this.#heldSince,
-      heldOf: this.knowsHeld ? this.counts.blocks : -1,
+      heldOf: this.knowsHeld ? this.counts.blocks : notRecounted,
       generation: this.generation,
     }
-    for (const [tag, bytes] of this.#diskBytes) values[diskPrefix + tag] = bytes
+    this.#totals.addDiskRows(values)
     values.recovered = Number(this.isRecovered)
 
     for (const [name, value] of Object.entries(values)) {
@@ -478,11 +417,7 @@ export class Catalog implements AsyncDisposable {
   }
 
   #count(entry: Entry, by: 1 | -1): void {
-    this.counts.blocks += by
-    this.counts[counterByKind[entry.kind]] += by * entry.sizeBytes
-
-    const tag = 'fileId' in entry ? tagOf(entry.fileId) : homeTag
-    if (tag !== homeTag) this.#diskBytes.set(tag, this.bytesOn(tag) + by * entry.sizeBytes)
+    this.#totals.count(entry, by)
     if (this.countsAsHeld(entry)) this.counts.heldBytes += by * entry.sizeBytes
   }
 
@@ -524,17 +459,4 @@ function cloneOf(entry: Entry | undefined): string | undefined {
 async function reasonOf(error: unknown): Promise<unknown> {
   const { commitError } = error as { commitError?: Promise<never> }
   return commitError ? await commitError.catch((reason) => reason) : error
-}
-
-/** Throws on a 32-bit system or for an overlong path, either of which would otherwise look like a damaged catalog. */
-function requireSupported(home: string): void {
-  if (!/64|s390x/.test(process.arch))
-    throw new StoreError('STORE_FAILED', `potluck needs a 64-bit Node.js; this one is for ${process.arch}`)
-
-  const lengthMax = platform.nativePathMax - '/catalog/data.mdb'.length
-  if (home.length > lengthMax)
-    throw new StoreError(
-      'STORE_FAILED',
-      `the path of potluck's home directory is limited to ${lengthMax} characters on this system: ${home}`,
-    )
 }

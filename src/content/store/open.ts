@@ -11,11 +11,11 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { handledElsewhere, logged } from '../../base/failures.ts'
+import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
-import { Block, impliedBytes, type LentMemory, requireKnownHash } from '../../core/block.ts'
+import { type Block, impliedBytes, type LentMemory, requireKnownHash } from '../../core/block.ts'
 import type {
   BlockStore,
   BlockWriter,
@@ -31,31 +31,29 @@ import type {
 import type { Reporting } from '../../core/progress.ts'
 import { adoptFiles, type StorePlace } from './adopt.ts'
 import { Aliases } from './aliases.ts'
-import { type BlockFiles, cloneName, DiskFiles, type DiskFilesDeps, makeBlocksDirectory } from './block-files.ts'
+import { type BlockFiles, DiskFiles, type DiskFilesDeps, makeBlocksDirectory } from './block-files.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
-import { type CollectDeps, type Collected, type CollectOptions, collect, jointCount } from './collect.ts'
+import type { Collected, CollectOptions } from './collect.ts'
 import { DiskChanges } from './disks/changes.ts'
 import { Disks } from './disks/disks.ts'
 import type { DiskHost } from './disks/host.ts'
 import { SpreadFiles } from './disks/spread-files.ts'
 import { SystemDiskHost } from './disks/system-host.ts'
-import { type Entry, isBrokenReference, isSameCopy } from './entry.ts'
-import { notFound, referenceChanged, StoreError, writeError } from './errors.ts'
+import { isBrokenReference } from './entry.ts'
+import { type StoreError, writeError } from './errors.ts'
 import { isPack } from './file-ids.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { storeTimes } from './limits.ts'
 import { LooseBlocks, type LooseSize } from './loose-blocks.ts'
-import { markAll, measureUnpinned } from './mark-only.ts'
-import type { Marking } from './marking.ts'
+import { StoreMaintenance } from './maintenance.ts'
 import { PassingReader } from './passing.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
-import { discard } from './repair.ts'
+import { StoredReads } from './stored-reads.ts'
 import { CatalogTable } from './table.ts'
-import { tidyClones } from './tidy-clones.ts'
 import { diskUserFiles, type UserFiles } from './user-files.ts'
 import {
   adoptOrphans,
@@ -125,27 +123,22 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly references: StoreReferences
   /** A view that also includes the blocks found only in users' files, which the store itself does not count. */
   readonly readable: BlockStore
+  /** Called with the number of blocks found corrupt or missing, whether or not they could be repaired. */
+  onDamage = (_blocks: number): void => {}
+
   readonly #catalog: Catalog
   readonly #files: SpreadFiles
   /** A fast read path with pooled buffers, for callers that only pass the bytes on. */
   readonly #passing: PassingReader
-  readonly #linksOf: LinksOf
+  readonly #reads: StoredReads
+  readonly #maintenance: StoreMaintenance
   readonly #log: Log
   readonly #leases = new Set<StoreLease>()
   readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
   readonly #garbage: GarbageEstimate
   readonly #lossListeners = new Set<(cid?: CID) => void>()
-  /** Called with the number of blocks found corrupt or missing, whether or not they could be repaired. */
-  onDamage = (_blocks: number): void => {}
-  /** Resolves when all maintenance that `#alone` has queued so far has ended. */
-  #maintenance: Promise<unknown> = Promise.resolve()
-  #cancelDrain: (() => void) | undefined
-  /** The blocks that the roots reached when `pins.changes` had this value. `finishDeletions` clears it. */
-  #cachedMarking: { changes: number; marking: Marking } | undefined
-  /** A run of `tidyClones` that is queued and has not started yet. */
-  #tidying: Promise<void> | undefined
   readonly #closing = new AbortController()
-  readonly #heldCounters = new Set<() => HeldCount>()
+  #cancelDrain: (() => void) | undefined
 
   constructor(
     deps: StoreDeps & { host: DiskHost; userFiles?: UserFiles | undefined },
@@ -174,11 +167,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       disks: this.disks,
       reader: this,
       signal: this.#closing.signal,
-      alone: (work) => this.#alone(work),
+      alone: (work) => this.#maintenance.alone(work),
     })
     this.#passing = new PassingReader({ catalog, files, clock })
 
-    this.#linksOf = deps.linksOf
     this.cache = new Cache({ catalog, clock, log, collect: () => this.gc({ signal: this.#closing.signal }) })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
     this.loose = new LooseBlocks(catalog, () => this.#oldestLease())
@@ -186,6 +178,25 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.pins = new GcRoots({ catalog, clock, log })
     this.references = new StoreReferences({ catalog, clock, userFiles: deps.userFiles ?? diskUserFiles })
     this.readable = new ReadableBlocks({ store: this, catalog, references: this.references, memory: files.memory })
+
+    this.#reads = new StoredReads({
+      catalog,
+      files,
+      references: this.references,
+      log,
+      onDamage: (blocks) => this.onDamage(blocks),
+      onLost: (cid) => this.#reportLost(cid),
+    })
+    this.#maintenance = new StoreMaintenance({
+      store: this,
+      catalog,
+      files,
+      garbage: this.#garbage,
+      linksOf: deps.linksOf,
+      oldestLease: () => this.#oldestLease(),
+      closing: this.#closing.signal,
+      log,
+    })
   }
 
   has(cid: CID): boolean {
@@ -202,7 +213,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   isReference(cid: CID): boolean {
-    if (this.#catalog.counts.referencedBytes === 0 && !this.#catalog.locations.mayHaveAny) return false
+    const mayHaveReferences = this.#catalog.counts.referencedBytes !== 0 || this.#catalog.locations.mayHaveAny
+    if (!mayHaveReferences) return false
 
     const entry = this.#catalog.entry(cid.multihash.bytes)
     return entry ? entry.kind === 'reference' : this.references.sizeOf(cid) !== undefined
@@ -219,24 +231,11 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const pooledBlock = options.isPassing && (await this.#passing.read(cid, options))
     if (pooledBlock) return pooledBlock
 
-    return await this.#orRepaired(cid, () => this.#readVerified(cid, options))
-  }
-
-  async #readVerified(cid: CID, options: Abortable): Promise<Block> {
-    const { entry, bytes } = await this.#read(cid, options)
-    // A referenced block was verified when it was read. Hashing dominates the cost of a read, so do not repeat it.
-    const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
-    if (block) return block
-
-    if (entry) await this.#repairOrDiscard([{ key: cid.multihash.bytes, entry }])
-    throw new StoreError(
-      'CORRUPT',
-      `block ${cid} has rotted (its data on the disk is damaged); it was set aside, and can be fetched again`,
-    )
+    return await this.#orRepaired(cid, () => this.#reads.verified(cid, options))
   }
 
   async unverified(cid: CID, options: Abortable = {}): Promise<Uint8Array> {
-    return (await this.#orRepaired(cid, () => this.#read(cid, options))).bytes
+    return (await this.#orRepaired(cid, () => this.#reads.unverified(cid, options))).bytes
   }
 
   /** Reads once more if the first attempt found damage and repaired it. */
@@ -281,8 +280,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   /** Calls `begin` at the start of every garbage collection, to count the held blocks. The result unsubscribes. */
   countHeld(begin: () => HeldCount): () => void {
-    this.#heldCounters.add(begin)
-    return () => void this.#heldCounters.delete(begin)
+    return this.#maintenance.countHeld(begin)
   }
 
   lease(reason: string, options: LeaseOptions = {}): Lease {
@@ -302,7 +300,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       references: this.references,
       leased,
       log: this.#log,
-      onCloned: () => this.#tidySoon(),
+      onCloned: () => this.#maintenance.tidySoon(),
     })
     return leased.isCache ? this.cache.writer(writer, leased) : writer
   }
@@ -312,82 +310,22 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
    * time.
    */
   gc(options: CollectOptions = {}): Promise<Collected> {
-    const deps = this.#collectDeps()
-    return this.#alone(async () => {
-      if (this.disks.areUsed) await this.disks.check()
-      await adoptOrphans(deps, options)
-
-      const count = jointCount(this.#heldCounters)
-      const { recent } = this.cache
-      const isRequested = options.isRequested === true
-      if (isRequested) recent.shrinkTo(0)
-
-      // Three parts wrap the collection, listed from the innermost to the outermost:
-      // - `recent` afterwards removes the evicted blocks from its index.
-      // - `#garbage` afterwards resets its estimate.
-      // - `loose` first withdraws the protection of loose blocks, if the user has requested the collection.
-      const markAndSweep = () => collect({ ...deps, count, recent }, options)
-      const withRecent = () => recent.during(markAndSweep)
-      const withEstimate = () => this.#garbage.collect(withRecent)
-      const { blocks, bytes, kept, incomplete } = await this.loose.during({ isRequested }, withEstimate)
-
-      this.cache.isFull = false
-      await tidyClones(deps, options)
-      return { blocks, bytes, kept, incomplete }
-    })
+    return this.#maintenance.gc(options)
   }
 
   /** Collects only the blocks that an application has deleted from the blockstore. */
   finishDeletions(options: Abortable): Promise<void> {
-    return this.#alone(async () => {
-      this.#cachedMarking = undefined
-      if (!this.loose.awaitsCollection()) return
-      if (this.disks.areUsed) await this.disks.check()
-
-      const mayDelete = (key: Uint8Array): boolean => this.loose.isDeleted(key)
-      const deps = {
-        ...this.#collectDeps(),
-        count: jointCount(this.#heldCounters),
-        recent: this.cache.recent,
-        mayDelete,
-      }
-      await this.loose.during({ isRequested: false }, () => collect(deps, options))
-    })
+    return this.#maintenance.finishDeletions(options)
   }
 
   /** True if an application has deleted the block, and it is still here only because a running write has leased it. */
-  async isWithdrawn(cid: CID): Promise<boolean> {
-    const key = cid.multihash.bytes
-    if (!this.loose.isDeleted(key)) return false
-
-    const { changes } = this.pins
-    if (this.#cachedMarking?.changes !== changes) {
-      const marking = await markAll(this.#collectDeps(), { signal: this.#closing.signal })
-      this.#cachedMarking = { changes, marking }
-    }
-
-    const isReachedByRoot = this.#cachedMarking.marking.isMarked(key)
-    // Ask `loose` again, because the block may have been put again while the roots were walked.
-    return !isReachedByRoot && this.loose.isDeleted(key)
+  isWithdrawn(cid: CID): Promise<boolean> {
+    return this.#maintenance.isWithdrawn(cid)
   }
 
   /** See `measureUnpinned`. */
   unpinned(pinned: AsyncIterable<CID>, options: Abortable): Promise<LooseSize> {
-    return measureUnpinned(this.#collectDeps(), pinned, options)
-  }
-
-  #collectDeps(): Omit<CollectDeps, 'count'> & { loose: LooseBlocks; files: SpreadFiles } {
-    return {
-      catalog: this.#catalog,
-      files: this.#files,
-      pins: this.pins,
-      aliases: this.aliases,
-      loose: this.loose,
-      whole: this.whole,
-      reader: this,
-      linksOf: this.#linksOf,
-      oldestLease: () => this.#oldestLease(),
-    }
+    return this.#maintenance.unpinned(pinned, options)
   }
 
   /** The generation of the oldest lease that protects blocks. The set is in creation order, so that is the first. */
@@ -395,21 +333,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#leases.values().find(({ isCache }) => !isCache)?.generation
   }
 
-  /** Tidies clones in the background. After a failure, the next run handles the remaining clones. */
-  #tidySoon(): void {
-    if (this.#catalog.clones.thinned().length === 0) return
-
-    this.#tidying ??= this.#alone(async () => {
-      this.#tidying = undefined
-      const { signal } = this.#closing
-      await tidyClones({ catalog: this.#catalog, files: this.#files, reader: this, linksOf: this.#linksOf }, { signal })
-    }).catch(logged(this.#log, 'tidy cloned files', this.#closing.signal))
-  }
-
   /** Reads every block again and compares it with its hash. */
   async verify(options: Abortable & Reporting = {}): Promise<Verified> {
     const deps = { catalog: this.#catalog, files: this.#files, reader: this }
-    await this.#alone(() => adoptOrphans(deps, options))
+    await this.#maintenance.alone(() => adoptOrphans(deps, options))
     try {
       return await verify(deps, options)
     } finally {
@@ -417,18 +344,11 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     }
   }
 
-  // Serializes maintenance, so that a file which a collection is deleting is not adopted as an orphan.
-  #alone<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#maintenance.then(work)
-    this.#maintenance = done.catch(handledElsewhere)
-    return done
-  }
-
   /** Checks, without reading them, that the files of up to `blocksMost` blocks after the key `after` exist. */
   async checkFiles(after: Uint8Array | undefined, blocksMost: number, options: Abortable = {}): Promise<FilesChecked> {
     const deps = { catalog: this.#catalog, files: this.#files }
     const { missing, ...checked } = await findMissingFiles(deps, after, blocksMost, options)
-    const lost = await this.#repairOrDiscard(missing)
+    const lost = await this.#reads.repairOrDiscard(missing)
     return { ...checked, lost }
   }
 
@@ -446,7 +366,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     }
 
     const missing = await missingAmong({ catalog: this.#catalog, files: this.#files }, listed, options)
-    await this.#repairOrDiscard(missing)
+    await this.#reads.repairOrDiscard(missing)
   }
 
   /** Throws HOME_GONE if the home directory was deleted, moved or replaced since it was opened. */
@@ -490,77 +410,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     // Abort background work such as tidying clones. It may have gigabytes to write, and can resume after a restart.
     this.#closing.abort()
     await this.diskChanges.ended()
-    await this.#maintenance
+    await this.#maintenance.ended
     await this.#catalog[Symbol.asyncDispose]()
-  }
-
-  async #read(cid: CID, { signal }: Abortable): Promise<{ entry?: Entry; bytes: Uint8Array }> {
-    signal?.throwIfAborted()
-
-    const implied = impliedBytes(cid)
-    if (implied) return { bytes: implied }
-
-    const key = cid.multihash.bytes
-    const entry = this.#catalog.entry(key)
-    if (!entry) throw notFound(cid)
-
-    if (entry.kind === 'reference') return { entry, bytes: await this.#readReferenced(cid, entry) }
-    const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key, entry) : await this.#readFile(cid, key, entry)
-    if (bytes) return { entry, bytes }
-
-    // Either the block was collected or rewritten since its entry was read, or the disk has lost the file.
-    const current = this.#catalog.entry(key)
-    if (!current) throw notFound(cid)
-
-    const wasRewritten = JSON.stringify(current) !== JSON.stringify(entry)
-    if (wasRewritten) return await this.#read(cid, { signal })
-
-    await this.#repairOrDiscard([{ key, entry: current }])
-    throw new StoreError('CORRUPT', `the file of block ${cid} is gone from the disk; it can be fetched again`)
-  }
-
-  async #readFile(cid: CID, key: Uint8Array, entry: Entry & { fileId: string }): Promise<Uint8Array | undefined> {
-    try {
-      if (entry.kind === 'cloned') return await this.#files.read(cloneName(entry.fileId), entry)
-      return await this.#files.read({ key, ...entry })
-    } catch (error) {
-      // Treat a bad sector as a corrupt block. If quarantining the file fails too, the whole disk has failed.
-      if (codeOf(error) !== 'EIO') throw error
-      await this.#repairOrDiscard([{ key, entry }])
-      const why = `the disk cannot read block ${cid} any more; it was set aside, and can be fetched again`
-      throw new StoreError('CORRUPT', why, { cause: error })
-    }
-  }
-
-  async #readReferenced(cid: CID, entry: Entry & { kind: 'reference' }): Promise<Uint8Array> {
-    const block = await this.references.read(cid)
-    const path = block ? undefined : this.references.pathsOf(cid)[0]
-    await this.#setBroken(cid, entry, !block)
-    if (!block) throw referenceChanged(cid, path)
-    return block.bytes
-  }
-
-  async #setBroken(cid: CID, entry: Entry & { kind: 'reference' }, broken: boolean): Promise<void> {
-    if (entry.broken === broken) return
-
-    const key = cid.multihash.bytes
-    await this.#catalog.change(() => {
-      const current = this.#catalog.entry(key)
-      if (current?.kind === 'reference') this.#catalog.set(key, { ...current, broken })
-    })
-    if (broken) this.#reportLost(cid)
-  }
-
-  /** Repairs each unreadable block, or records it as lost (repair.ts). Returns the blocks that it handled. */
-  #repairOrDiscard(unreadable: Listed[]): Promise<Listed[]> {
-    // Ignore blocks whose catalog entry has been removed or now names another copy. Their files are not lost: a
-    // collection or a move to another disk changes the entry first and then deletes the file.
-    const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
-    if (failed.length > 0) this.onDamage(failed.length)
-
-    const onLost = (cid: CID): void => this.#reportLost(cid)
-    const deps = { catalog: this.#catalog, files: this.#files, references: this.references, log: this.#log, onLost }
-    return discard(deps, failed)
   }
 
   #reportLost(cid?: CID): void {

@@ -4,7 +4,7 @@
 // worker signs and republishes the record much more often. After the peer stops, the last record is valid for its
 // lifetime. Each peer has one name; additional keys are not supported.
 
-import { decode, encode } from '@ipld/dag-cbor'
+import { encode } from '@ipld/dag-cbor'
 import type { IpnsInfo } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -27,6 +27,7 @@ import type { Dht, Signer, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { counted, formatTime } from '../../core/units.ts'
 import { RoutingError } from './errors.ts'
+import { decodePublication, nextPublication, type OwnPublication, reconciled } from './ipns-publication.ts'
 import { positionOfPeer } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 import { lacksHolders, tagOf } from './sweep.ts'
@@ -51,54 +52,6 @@ export interface Publication {
   servers: number
 }
 
-/** This peer's published value, as stored in the table. */
-interface OwnPublication {
-  value: string
-  sequence: bigint
-  lifetimeMs: number
-  /** When the user published the value. potluck versions before 0.5.0 did not store this. */
-  publishedAtMs?: number
-  /** True until a DHT server has accepted this value. */
-  isPending?: boolean
-}
-
-/**
- * Decides what to publish, given a record found in the DHT. A restored home directory has an old sequence number, so
- * the value that the user published later wins and gets the higher number. Pure.
- */
-function reconciled(own: OwnPublication, dhtRecord: IpnsRecord): OwnPublication {
-  // The record brings no news if it has our value or was published at the same moment, and is not ahead in sequence.
-  const hasSameValue = dhtRecord.value === own.value
-  const hasSameTime = dhtRecord.publishedAtMs === (own.publishedAtMs ?? 0)
-  if ((hasSameValue || hasSameTime) && dhtRecord.sequence <= own.sequence) return own
-
-  // Our value wins: keep it, with a sequence number above that of the record.
-  if (isOwnLater(own, dhtRecord)) {
-    if (own.sequence > dhtRecord.sequence) return own
-    return { ...own, sequence: dhtRecord.sequence + 1n }
-  }
-
-  // The record in the DHT wins: adopt its value, with a sequence number that is above our old one.
-  const { value, publishedAtMs } = dhtRecord
-  const sequence = dhtRecord.sequence > own.sequence ? dhtRecord.sequence : own.sequence + 1n
-  const adopted: OwnPublication = { value, sequence, lifetimeMs: own.lifetimeMs }
-  if (publishedAtMs !== undefined) adopted.publishedAtMs = publishedAtMs
-  return adopted
-}
-
-function isOwnLater(own: OwnPublication, dhtRecord: IpnsRecord): boolean {
-  if (dhtRecord.publishedAtMs !== undefined) return (own.publishedAtMs ?? 0) > dhtRecord.publishedAtMs
-
-  // A record of an older potluck has no time. Ours then wins if it was never sent, or has the higher sequence.
-  return own.isPending || own.sequence > dhtRecord.sequence
-}
-
-/** The sequence number that follows both. If both are missing, this is the first record of the name. */
-function nextSequence(own = -1n, dhtRecord = -1n): bigint {
-  const last = own > dhtRecord ? own : dhtRecord
-  return last + 1n
-}
-
 export class Ipns extends WakeableWorker {
   readonly name = 'publishing'
   readonly #deps: IpnsDeps
@@ -106,7 +59,7 @@ export class Ipns extends WakeableWorker {
   #own: OwnPublication | undefined
   #lastPut: { servers: number; atMs: number; dueMs: number } | undefined
   /** Short IDs (`tagOf`) of the servers that were nearest to the name when `follow` last republished the record. */
-  #holders: number[] = []
+  #holderTags: number[] = []
   /** Publishing happens one at a time, so that no older record follows a newer one. */
   readonly #turns = new Turns()
 
@@ -115,7 +68,7 @@ export class Ipns extends WakeableWorker {
     this.#deps = deps
 
     const row = deps.table.get(deps.signer.self)
-    const own = row && ownOf(row)
+    const own = row && decodePublication(row)
     if (own && deps.mayRenew?.(own.value) !== false) this.#own = own
   }
 
@@ -141,7 +94,7 @@ export class Ipns extends WakeableWorker {
         return undefined
       })
 
-      const own = this.#nextPublication({ value, lifetimeMs }, dhtRecord)
+      const own = nextPublication({ value, lifetimeMs }, { own: this.#own, dhtRecord }, this.#deps.clock.nowMs())
       const record = await this.#sign(own)
       await this.#store(own)
 
@@ -197,10 +150,10 @@ export class Ipns extends WakeableWorker {
       // Also republish if more than a quarter of the nearest servers are new, and so lack it.
       const acceptedBy = this.#lastPut?.servers ?? 0
       const isWidespread = acceptedBy >= widespreadShare * limits.dhtReplicas
-      if (isWidespread && !lacksHolders(this.#holders, servers)) return
+      if (isWidespread && !lacksHolders(this.#holderTags, servers)) return
 
       await this.#renew({ signal })
-      this.#holders = servers.map(tagOf)
+      this.#holderTags = servers.map(tagOf)
     })
     return peers
   }
@@ -225,19 +178,6 @@ export class Ipns extends WakeableWorker {
       if (this.#waitMs() === 0) await this.#renew({ signal })
     })
     return { next: 'now' }
-  }
-
-  /** A publication that supersedes both our stored one and the record in the DHT. */
-  #nextPublication(
-    { value, lifetimeMs }: Pick<OwnPublication, 'value' | 'lifetimeMs'>,
-    dhtRecord: IpnsRecord | undefined,
-  ): OwnPublication {
-    const sequence = nextSequence(this.#own?.sequence, dhtRecord?.sequence)
-
-    // The new value must count as later even if the clock was set back.
-    const earlierMs = Math.max(this.#own?.publishedAtMs ?? 0, dhtRecord?.publishedAtMs ?? 0)
-    const publishedAtMs = Math.max(Math.floor(this.#deps.clock.nowMs()), earlierMs + 1)
-    return { value, sequence, lifetimeMs, publishedAtMs, isPending: true }
   }
 
   async #renew(options: Abortable): Promise<void> {
@@ -298,8 +238,8 @@ export class Ipns extends WakeableWorker {
   async #findNewest(peer: PeerId, options: Abortable): Promise<IpnsRecord | undefined> {
     const { dht, signer, clock, log } = this.#deps
     const values = await dht.getValues(ipnsKeyOf(peer), options)
-    const seen = this.#newestRecords.get(peer)
-    if (seen) values.push(seen.bytes)
+    const cachedBefore = this.#newestRecords.get(peer)
+    if (cachedBefore) values.push(cachedBefore.bytes)
     if (this.#own && peer === signer.self) {
       const ownRecord = await this.#sign(this.#own)
       values.push(ownRecord.bytes)
@@ -317,8 +257,8 @@ export class Ipns extends WakeableWorker {
     }
 
     // Another lookup may have found a newer record during verification.
-    const latest = this.#newestRecords.get(peer)
-    if (latest && latest !== seen) validRecords.push(latest)
+    const cachedNow = this.#newestRecords.get(peer)
+    if (cachedNow && cachedNow !== cachedBefore) validRecords.push(cachedNow)
 
     const [newest] = validRecords.sort(compareIpnsRecords)
     if (newest) this.#newestRecords.set(peer, newest)
@@ -336,12 +276,6 @@ function requireLifetime(lifetimeMs: number): void {
       'LIFETIME_INVALID',
       `an IPNS record must be valid for ${formatTime(least)} at least and 100 years at most`,
     )
-}
-
-function ownOf(row: Uint8Array): OwnPublication {
-  const own = decode<OwnPublication>(row)
-  // A small sequence is decoded as a number instead of a bigint.
-  return { ...own, sequence: BigInt(own.sequence) }
 }
 
 /** Pauses the worker, but never for long: the wall clock may jump, and timers stand still while a machine sleeps. */

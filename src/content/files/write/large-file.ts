@@ -7,8 +7,9 @@ import type { BlockReader } from '../../../core/ports.ts'
 import type { Leaf } from '../read/read.ts'
 import { type FillOptions, fillFrom } from './fill.ts'
 import type { NewFile } from './new-file.ts'
+import type { HalfWritten, PiecesOfFile } from './piece-recorders.ts'
 import { fillWhole, type WholeOptions } from './temporary.ts'
-import type { HalfWritten, PiecesOfFile, WrittenPieces } from './written-pieces.ts'
+import type { WrittenPieces } from './written-pieces.ts'
 
 export interface LargeFile {
   cid: CID

@@ -41,11 +41,12 @@ import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
 import { NameChecks } from './name-checks.ts'
 import { foldedName, joinNormalized, requireEntryName } from './names.ts'
+import type { HalfWritten, WholeFiles } from './piece-recorders.ts'
 import type { Place as FileMark, PlacedFiles } from './placed.ts'
 import { SmallFiles } from './small-files.ts'
 import { removeLeftovers, type WholeOptions } from './temporary.ts'
 import { WriteProgress } from './write-progress.ts'
-import { type HalfWritten, partialFileKey, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
+import { partialFileKey, type WrittenPieces } from './written-pieces.ts'
 
 export interface WriteOptions extends Abortable, Reporting {
   /** Replace existing files and links that have other content. Directories are never replaced, and extra files stay. */

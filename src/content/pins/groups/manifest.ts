@@ -5,25 +5,11 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import type { Random } from '../../../base/random.ts'
-import { Block, codecs, isSealed, keyOfBlock, sha256 } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
+import { type Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
-import { labelBytes, sealedCid } from '../../../core/sealed.ts'
-import {
-  bytes,
-  cid,
-  count,
-  exactBytes,
-  flat,
-  list,
-  map,
-  message,
-  type Shape,
-  type TypeOf,
-} from '../../../core/shapes.ts'
-import { PinsError } from '../errors.ts'
 import type { Entry } from '../ports.ts'
 import { groupLimits } from './limits.ts'
+import { emptyRoot, isPlainRootOrPage, NodeWriter, pageIn, type Root, rootIn, shelfIn } from './manifest-nodes.ts'
 
 /**
  * Holders must have the `live` blocks. They keep the others if they have them, but neither fetch nor prove them:
@@ -33,71 +19,11 @@ export type Section = 'live' | 'retired' | 'missing'
 export const sections: readonly Section[] = ['live', 'retired', 'missing']
 export type Contents = Record<Section, readonly Entry[]>
 
-const { fanOut, blocksMax } = groupLimits
-const format = 1
-
-const refuse = (what: string): PinsError =>
-  new PinsError('PIN_INVALID', `a group's manifest is invalid: it has ${what}`)
-const bounds = { bytesMax: limits.blockBytesMax, refuse }
-const linkOf = (codec: number): Shape<CID> => ({
-  pack: (value) => value,
-  read(value, refuse) {
-    const link = cid('link').read(value, refuse)
-    if (link.code !== codec) throw refuse('a link with the wrong codec')
-    return link
-  },
-})
-
-const shelfLinks = list('list of shelves', linkOf(codecs.dagCbor), blocksMax / fanOut / fanOut)
-const rootShape = map('root', {
-  format: count('format', format),
-  live: shelfLinks,
-  retired: shelfLinks,
-  missing: shelfLinks,
-  /** Opaque: identifies the state of the folder for which blocks were last appended. */
-  basis: bytes('basis', groupLimits.basisBytesMax),
-})
-type Root = TypeOf<typeof rootShape>
-const roots = message(rootShape, bounds)
-const shelves = message(list('list of pages', linkOf(codecs.dagCbor), fanOut), bounds)
-const entry = { cid: linkOf(codecs.raw), sizeBytes: count('size', limits.blockBytesMax) }
-const plainPages = message(flat('page', entry, fanOut), bounds)
-const sealedPages = message(flat('page', { ...entry, label: exactBytes('label', labelBytes) }, fanOut), bounds)
-
-/** Returns `items`. Throws unless a sealed (encrypted) node links only to sealed blocks, and a plain one to none. */
-function requireSameSealing<T>(node: Block, items: readonly T[], cidOf: (item: T) => CID): readonly T[] {
-  if (items.some((item) => isSealed(cidOf(item)) !== isSealed(node.cid))) throw refuse('a link of the wrong kind')
-  return items
-}
-
-function shelfIn(node: Block): readonly CID[] {
-  return requireSameSealing(node, shelves.decode(node.bytes), (link) => link)
-}
-
-function pageIn(node: Block): readonly Entry[] {
-  const pages = isSealed(node.cid) ? sealedPages : plainPages
-  return requireSameSealing<Entry>(node, pages.decode(node.bytes), ({ cid }) => cid)
-}
-
-function rootIn(node: Block): Root {
-  const root = roots.decode(node.bytes)
-  requireSameSealing(node, [...root.live, ...root.retired, ...root.missing], (link) => link)
-  return root
-}
-
 /** True for a root or a page of a plain manifest. A shelf is only a list of links, but leads to pages. */
 export function isManifestNode({ bytes }: Block): boolean {
-  return [roots, plainPages].some((format) => {
-    try {
-      format.decode(bytes)
-      return true
-    } catch {
-      return false
-    }
-  })
+  return isPlainRootOrPage(bytes)
 }
 
-const emptyRoot: Root = { format, live: [], retired: [], missing: [], basis: new Uint8Array() }
 export const noContents: Contents = { live: [], retired: [], missing: [] }
 
 /** A manifest and those of its blocks that have to be stored. */
@@ -117,15 +43,11 @@ export function bytesOf(entries: readonly Entry[]): number {
 }
 
 export function buildManifest(contents: Contents, basis: Uint8Array = emptyRoot.basis, isSealed = false): Built {
-  const nodes: Nodes = { blocks: [], isSealed }
-  const [live = [], retired = [], missing = []] = sections.map((name) => buildShelves([], contents[name], nodes))
-  return { root: addNode(roots.encode({ format, live, retired, missing, basis }), nodes), blocks: nodes.blocks }
-}
+  const writer = new NodeWriter({ isSealed })
+  const root = { ...emptyRoot, basis }
+  for (const name of sections) root[name] = writer.addShelves(contents[name])
 
-/** The nodes that are being built. */
-interface Nodes {
-  blocks: Block[]
-  isSealed: boolean
+  return { root: writer.addRoot(root), blocks: writer.blocks }
 }
 
 /** Appends entries. The root is the same as `buildManifest` gives for the old and new entries together. */
@@ -136,7 +58,7 @@ export async function appendToManifest(
   options: Abortable = {},
 ): Promise<Built> {
   const root = { ...(await readRoot(reader, before, options)), basis }
-  const nodes: Nodes = { blocks: [], isSealed }
+  const writer = new NodeWriter({ isSealed })
 
   for (const name of sections) {
     const entries = added[name] ?? []
@@ -148,28 +70,11 @@ export async function appendToManifest(
     const lastPage = shelf.at(-1)
     const page = lastPage ? pageIn(await reader.get(lastPage, options)) : []
 
-    const rebuilt = buildShelves(shelf.slice(0, -1), [...page, ...entries], nodes)
+    const rebuilt = writer.addShelves([...page, ...entries], shelf.slice(0, -1))
     root[name] = [...root[name].slice(0, -1), ...rebuilt]
   }
 
-  return { root: addNode(roots.encode(root), nodes), blocks: nodes.blocks }
-}
-
-function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], nodes: Nodes): CID[] {
-  const encode = (page: Entry[]): Uint8Array =>
-    nodes.isSealed ? sealedPages.encode(page as Required<Entry>[]) : plainPages.encode(page)
-
-  const newPages = Array.from(chunksOf(entries, fanOut), (page) => addNode(encode(page), nodes))
-  const pages = [...firstPages, ...newPages]
-  return Array.from(chunksOf(pages, fanOut), (shelf) => addNode(shelves.encode(shelf), nodes))
-}
-
-function addNode(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {
-  const block = isSealed
-    ? Block.known(sealedCid(sha256(encoded), codecs.dagCbor), encoded)
-    : Block.of(codecs.dagCbor, encoded)
-  blocks.push(block)
-  return block.cid
+  return { root: writer.addRoot(root), blocks: writer.blocks }
 }
 
 export interface Difference {

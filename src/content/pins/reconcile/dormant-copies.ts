@@ -1,14 +1,17 @@
-// Finds the *dormant* copies on this machine (those that are not in memory) that the reconciler should check: those in
-// partitions (ranges of key hashes) where the coordinator's records differ from the copies here, those whose time in
-// the trash is over, and the `unconfirmed` ones, whose records have not been seen since a long absence. This is how a
-// machine learns that it has missed a release, or that a record was lost.
+// Finds the *dormant* copies on this machine (those that are not in memory) that the reconciler should check. This is
+// how a machine learns that it has missed a release, or that a record was lost. A copy needs a check if:
+// - the coordinator's records differ from the copies here in its partition (a range of key hashes);
+// - it is `unconfirmed`: its record has not been seen since a long absence of this machine; or
+// - its time in the trash is over.
+//
+// A *pass* hands out these copies in slices, and pauses while many checks are outstanding (backlog-gate.ts).
 import { sentenceOf } from '../../../base/errors.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { BacklogGate } from '../backlog-gate.ts'
-import { bitmapOf, compareWith, partitionsIn } from '../comparison.ts'
+import { compareWith } from '../comparison.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
 import { pinTimes } from '../limits.ts'
@@ -65,7 +68,8 @@ export class DormantCopies {
     const nowMs = clock.monotonicMs()
     this.#compareNoLaterThan(nowMs + everyMs)
 
-    if (!this.#pass && holdings.hasDormant && nowMs >= this.#dueAtMs) {
+    const isComparisonDue = !this.#pass && holdings.hasDormant && nowMs >= this.#dueAtMs
+    if (isComparisonDue) {
       this.#dueAtMs = nowMs + everyMs
       this.#pass = this.#keysIn(await this.#findDifferingPartitions(signal))
     }
@@ -74,10 +78,11 @@ export class DormantCopies {
     if (this.#isHeldBack) return []
 
     const slice = this.#pass?.next()
-    if (slice?.done === false) return slice.value.filter((key) => holdings.isDormant(key))
-
-    this.#pass = undefined
-    return []
+    if (!slice || slice.done) {
+      this.#pass = undefined
+      return []
+    }
+    return slice.value.filter((key) => holdings.isDormant(key))
   }
 
   #compareNoLaterThan(atMs: number): void {
@@ -88,7 +93,7 @@ export class DormantCopies {
   async #findDifferingPartitions(signal: AbortSignal): Promise<Set<number>> {
     const { coordinator } = this.#deps
 
-    // The key matters only for groups, so `pinPrefix` stands for any ungrouped pin.
+    // `coordinatorOf` looks at the key only to recognize a group of blocks. `pinPrefix` stands for any other pin's key.
     const coordinatorOf = (partition: number) => coordinator.coordinatorOf(partition, pinPrefix)
     const byCoordinator = Map.groupBy(this.#occupiedPartitions(), coordinatorOf)
 
@@ -101,9 +106,7 @@ export class DormantCopies {
   #occupiedPartitions(): number[] {
     const { tally } = this.#deps.holdings.rows
     const partitions = tally.kinds().flatMap((kind) => [...tally.partitionsOf(kind)])
-
-    // The round trip through a bitmap sorts the partitions and drops duplicates.
-    return partitionsIn(bitmapOf(partitions))
+    return [...new Set(partitions)].sort((a, b) => a - b)
   }
 
   /** The partitions in which a coordinator's records differ. `peer` is undefined if no coordinator is online. */
@@ -115,9 +118,9 @@ export class DormantCopies {
     if (peer) {
       try {
         const result = await compareWith(peers, peer, { of: 'records', partitions, expected, signal })
-        if (Array.isArray(result)) return result
         // The coordinator's software is too old to compare digests, so every copy has to be checked.
         if (result === 'outdated') return partitions
+        if (result !== 'unsure') return result
       } catch (error) {
         signal.throwIfAborted()
         log.debug(`${peer} did not send the summary of its records: ${sentenceOf(error)}`)

@@ -12,14 +12,10 @@ import type { StepResult, Worker } from '../../../base/worker.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { recordTimes, strictLimits, strictTimes } from '../limits.ts'
 import type { Voting } from '../types.ts'
-import { deciders, isMet, isVoter, toleranceOf, type Voter, type Voters, viewOfVoters } from './layout.ts'
-import { isMember } from './layout-store.ts'
-import type { ReconfigureDeps, Reconfigurer } from './reconfigure.ts'
-import type { Registers } from './registers.ts'
+import { isVoter, type Voter, type Voters, viewOfVoters } from './layout.ts'
 import { seemsUp } from './vote.ts'
-import { absenceAdvice, electorateOf, recoveryAdvice } from './voting.ts'
-
-type LayoutWorkerDeps = ReconfigureDeps & { reconfigurer: Reconfigurer; registers: Registers }
+import { absentInTransition, type VoterDeps, votingOf } from './voter-status.ts'
+import { electorateOf } from './voting.ts'
 
 /**
  * Members wait their turn before an attempt, because every new member has an outdated entry, and each attempt asks all
@@ -29,7 +25,7 @@ const turnsMax = 32
 
 export class LayoutWorker implements Worker {
   readonly name = 'layout'
-  readonly #deps: LayoutWorkerDeps
+  readonly #deps: VoterDeps
   #wake: () => void = () => {}
   #attempts = 0
   /** The stamp of the last layout that a step has seen. Obsolete registers are deleted once for each layout. */
@@ -37,7 +33,7 @@ export class LayoutWorker implements Worker {
   /** The monotonic time of the last change of members or settings. */
   #changedMs: number
 
-  constructor(deps: LayoutWorkerDeps) {
+  constructor(deps: VoterDeps) {
     this.#deps = deps
     this.#changedMs = deps.clock.monotonicMs()
   }
@@ -78,7 +74,9 @@ export class LayoutWorker implements Worker {
     if (rank < 0 || this.#isCurrent()) return idle
     // A peer that is alone founds a layout only on demand: it may be about to meet its cluster.
     if (!layouts.current && onlineMembers.length < 2) return idle
-    if (rank >= strictLimits.initiatorsMax && this.#isOwnEntryCurrent()) return idle
+    // Only the first few members follow the member list. The others act only if their own entry is outdated.
+    const isInitiator = rank < strictLimits.initiatorsMax
+    if (!isInitiator && this.#isOwnEntryCurrent()) return idle
 
     // Wait for this member's turn. An earlier member may have changed the layout by then.
     const sharedLastTurn = turnsMax + random.unit()
@@ -102,7 +100,10 @@ export class LayoutWorker implements Worker {
 
     while (clock.monotonicMs() < untilMs && isDue()) {
       await abortable(reconfigurer.follow(), signal)
-      if (!isDue() || (layouts.current && reconfigurer.obstacle)) return
+      if (!isDue()) return
+
+      const isChangeBlocked = layouts.current && reconfigurer.obstacle
+      if (isChangeBlocked) return
       await sleep(clock, recordTimes.ballotWaitMs * (1 + random.unit()), signal)
     }
   }
@@ -122,34 +123,20 @@ export class LayoutWorker implements Worker {
     // If strict operations are unused, absent or outdated members do not keep this one from leaving.
     const isBlocked =
       this.#awaitsUpgrades() || electorateOf(membership.view()).members.some(({ peer }) => !seemsUp(membership, peer))
-    if (reconfigurer.obstacle !== 'unreachable' || !isBlocked) return false
-    return registers.isEmpty && current.policies.length === 0
+    const isStuck = isBlocked && reconfigurer.obstacle === 'unreachable'
+    return isStuck && registers.isEmpty && current.policies.length === 0
   }
 
   /** The state of the voters, from local knowledge only. */
   voting(): Voting {
-    const { layouts, membership, reconfigurer } = this.#deps
-    const layout = layouts.current
-    const planned = electorateOf(membership.view()).members.filter(({ capacity }) => capacity > 0)
-    const quorums = layout ? toleranceOf(layout) : [{ voters: planned.map(({ peer }) => peer), absentMax: 0 }]
-    const voters = [...new Set(quorums.flatMap((quorum) => quorum.voters))]
-    const absent = voters.filter((peer) => !seemsUp(membership, peer))
-
-    // The majority is lost for good if too few of the voters are still members to choose the next layout.
-    const hasTooFewLeft = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
-    const isLost = hasTooFewLeft || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
-    const common = { voters, absent, isInUse: this.#isInUse() }
-    if (isLost) return { ...common, state: 'lost', advice: recoveryAdvice(membership.view()) }
-
-    const absentCountIn = (peers: readonly PeerId[]): number => peers.filter((peer) => absent.includes(peer)).length
-    const isEnough = quorums.every((quorum) => absentCountIn(quorum.voters) <= quorum.absentMax)
-    if (isEnough) return { ...common, state: 'available' }
-    return { ...common, state: 'waiting', advice: absenceAdvice(this.#deps, absent) }
+    return votingOf(this.#deps, () => this.#isCurrent())
   }
 
   /**
-   * Tries to update the layout after a change of the `presence` setting. Returns undefined if the caller need not
-   * wait for the update, and otherwise the offline members that delay it (possibly none).
+   * Tries to update the layout after a change of the `presence` setting. The result tells the caller what to do:
+   * - undefined: do not wait for the update;
+   * - an empty list: wait, although no offline member delays it;
+   * - any other list: wait for these offline members.
    */
   async followPresence(signal: AbortSignal | undefined): Promise<PeerId[] | undefined> {
     const { layouts, membership, reconfigurer, clock } = this.#deps
@@ -163,33 +150,13 @@ export class LayoutWorker implements Worker {
     if (!isDue() || reconfigurer.obstacle === 'lost') return undefined
 
     // A machine that should give up its vote waits even for offline members.
-    const absent = this.#absentInTransition()
+    const absent = absentInTransition(this.#deps)
     const isGivingUpVote = !this.#shouldVote() && isVoter(layouts.current?.voters ?? [], membership.self, layouts.id)
     if (isGivingUpVote) return absent
 
     // Any other waits only if nothing holds up the change.
     const canProceed = !reconfigurer.obstacle && layouts.current !== undefined && absent.length === 0
     return canProceed ? [] : undefined
-  }
-
-  /** The offline members among the planned, present and previous voters. */
-  #absentInTransition(): PeerId[] {
-    const { layouts, membership } = this.#deps
-    const { voters = [], previous } = layouts.current ?? {}
-
-    const involved = [...electorateOf(membership.view()).members, ...voters, ...(previous ?? [])]
-    const involvedPeers = new Set(involved.map(({ peer }) => peer))
-    return [...involvedPeers].filter((peer) => isMember(membership, peer) && !seemsUp(membership, peer))
-  }
-
-  /**
-   * Whether strict operations are in use. Always true in a cluster with sleepers, because a sleeper keeps no registers
-   * and so cannot tell.
-   */
-  #isInUse(): boolean {
-    const { layouts, membership, registers } = this.#deps
-    const hasSleepers = membership.view().members.some(({ sleeps }) => sleeps)
-    return !registers.isEmpty || Boolean(layouts.current?.policies.length) || hasSleepers
   }
 
   /** True while some member runs a version of potluck that does not support layouts. */

@@ -1,46 +1,31 @@
 // A voter's side of strict operations: one CASPaxos register per key, whose value is the key's whole set of siblings.
-// Registers are stored apart from the replica, which receives a register's value only once it is chosen, or in a
-// recovery (salvage.ts). A register has the highest *promised* ballot, and the *accepted* pair of a ballot and a value.
-// The *layout* is the agreed list of voters, and a *transition* moves the registers to the next list.
-// A *stamp* identifies one layout, and a *lineage* an unbroken chain of them, which a recovery starts afresh.
+// A register has the highest *promised* ballot, and the *accepted* pair of a ballot and a value. Registers are stored
+// apart from the replica, which receives a register's value only once it is chosen, or in a recovery (salvage.ts).
+//
+// The *layout* is the agreed list of voters, and a request names it by its *stamp*. A *transition* copies the registers
+// to the voters of the next layout. A *lineage* is an unbroken chain of layouts; a recovery starts a new one.
 import { TurnsByKey } from '../../../base/turns.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { Membership, Table, TableOperation } from '../../../core/ports.ts'
-import { message, row, type TypeOf } from '../../../core/shapes.ts'
+import type { Membership, Table } from '../../../core/ports.ts'
 import type { PartitionCoverage } from '../coverage.ts'
 import { decodeSet } from '../encoding.ts'
 import { recordLimits } from '../limits.ts'
-import { type AcceptedSet, type Answer, acceptedSet, bounds, type Request } from '../messages.ts'
+import type { AcceptedSet, Answer, Request } from '../messages.ts'
 import type { Replica } from '../replica.ts'
 import type { Rings } from '../rings.ts'
-import { kinds, partsOfRow, rowOf, rowsOf } from '../rows.ts'
+import { kinds, partsOfRow, rowsOf } from '../rows.ts'
 import type { Verifier } from '../verifier.ts'
 import { emptySet, includes, type SiblingSet } from '../version.ts'
 import { strictWrites } from './change.ts'
-import {
-  type Ballot,
-  ballot,
-  compareBallots,
-  isVoter,
-  type Layout,
-  lineage,
-  noBallot,
-  ownersOf,
-  type Voters,
-} from './layout.ts'
+import { type Ballot, compareBallots, isVoter, type Layout, noBallot, ownersOf, type Voters } from './layout.ts'
 import { type LayoutStore, notVoter } from './layout-store.ts'
+import { loadRegister, pageAfter, partitionsTakenOverBy, putOf, type Register } from './register-rows.ts'
 
-const registerShape = row('register', { lineage, promised: ballot, accepted: acceptedSet })
-type Register = TypeOf<typeof registerShape>
-const registerCodec = message(registerShape, bounds)
-
-const rowOfKey = (key: string): string => rowOf(kinds.register, partitionOf(key), key)
-const putOf = (key: string, value: Register): TableOperation => ({
-  put: rowOfKey(key),
-  value: registerCodec.encode(value),
-})
 const roundOf = ([, round]: Ballot): number => round
+
+/** Round 0 ranks below all votes in this layout, and above the votes in earlier ones. */
+const ballotOfCopy = (layout: Layout): Ballot => [layout.number, 0, '']
 
 interface RegistersDeps {
   membership: Membership
@@ -70,20 +55,6 @@ export function verifiedSet(verifier: Verifier, key: string, bytes: Uint8Array):
   const set = decodeSet(key, bytes)
   for (const { write } of set.siblings) verifier.check(write)
   return set
-}
-
-/** Returns a test for the partitions that `peer` has to copy: it votes on them now, and their voters have changed. */
-function partitionsTakenOverBy(peer: PeerId, previous: Voters, voters: Voters): (partition: number) => boolean {
-  const unchangedVoters = voters.filter((voter) => isVoter(previous, voter.peer, voter.id))
-  const unchanged = new Set(unchangedVoters.map((voter) => voter.peer))
-
-  return (partition) => {
-    const before = ownersOf(previous, partition)
-    const now = ownersOf(voters, partition)
-    const hasSameVoters =
-      before.length === now.length && before.every((owner) => unchanged.has(owner) && now.includes(owner))
-    return now.includes(peer) && !hasSameVoters
-  }
 }
 
 export class Registers {
@@ -194,8 +165,8 @@ export class Registers {
 
       // The proposer sets `decidesIn` to the epoch of its ring if this vote completes a majority. The value is then
       // chosen, so a member that owns the key in the same ring stores it in its replica with the same write.
-      const storesInReplica =
-        decidesIn === rings.epoch && rings.isOwner(partitionOf(key)) && proposed.siblings.length > 0
+      const completesMajority = decidesIn === rings.epoch
+      const storesInReplica = completesMajority && rings.isOwner(partitionOf(key)) && proposed.siblings.length > 0
       if (storesInReplica) {
         await replica.mergeChosen(key, proposed, putOf(key, next))
         return { type: 'chosen' }
@@ -212,36 +183,15 @@ export class Registers {
     layouts.require(stamp)
 
     // Wait for votes under the previous layout that are still being committed, since they count too.
-    await Promise.all([...this.#turns.keys()].map((key) => this.#turns.run(key, async () => {})))
+    const afterRunningWork = (key: string) => this.#turns.run(key, async () => {})
+    await Promise.all([...this.#turns.keys()].map(afterRunningWork))
 
     // Check the stamp again, since the layout may have changed during the wait.
     const layout = layouts.require(stamp)
     const { previous, voters } = layout
     if (!previous || !isVoter(previous, membership.self, layouts.id)) throw notVoter()
 
-    return this.#pageAfter(after, layout, partitionsTakenOverBy(peer, previous, voters))
-  }
-
-  /** As many accepted values as fit into one message, from the partitions that pass `isTakenOver`. */
-  #pageAfter(after: string, layout: Layout, isTakenOver: (partition: number) => boolean): Answer {
-    const { table } = this.#deps
-    const entries: [string, AcceptedSet][] = []
-    let sizeBytes = 0
-    // Appending NUL gives the first row after that of `after`, and '0' is the character after '/'.
-    const from = after === '' ? `${kinds.register}/` : `${rowOfKey(after)}\0`
-    for (const [rowKey, bytes] of table.range({ from, to: `${kinds.register}0` })) {
-      const { partition, key } = partsOfRow(rowKey)
-      if (!isTakenOver(partition)) continue
-      const { accepted } = this.#load(layout, key)
-      if (!accepted) continue
-
-      sizeBytes += bytes.byteLength + Buffer.byteLength(key)
-      const isFull = entries.length === recordLimits.perMessage || sizeBytes > recordLimits.bytesPerMessage
-      if (isFull && entries.length > 0) return { type: 'registers', entries, more: true }
-      entries.push([key, accepted])
-    }
-
-    return { type: 'registers', entries, more: false }
+    return pageAfter(this.#deps.table, layout, after, partitionsTakenOverBy(peer, previous, voters))
   }
 
   /**
@@ -253,11 +203,10 @@ export class Registers {
       const register = this.#load(layout, key)
       if (!accepted) return
 
-      // A copied value must not be mistaken for a vote cast here in this layout. If its ballot belongs to this layout,
-      // store it under round 0, which ranks below this layout's votes and above all earlier ones.
+      // A copied value must not be mistaken for a vote cast here in this layout.
       const [acceptedBallot, value] = accepted
       const [layoutNumber] = acceptedBallot
-      const storedBallot: Ballot = layoutNumber < layout.number ? acceptedBallot : [layout.number, 0, '']
+      const storedBallot = layoutNumber < layout.number ? acceptedBallot : ballotOfCopy(layout)
       const [ownBallot] = register.accepted ?? [noBallot]
       if (compareBallots(storedBallot, ownBallot) <= 0) return
 
@@ -280,6 +229,7 @@ export class Registers {
       const { partition, key } = partsOfRow(rowKey)
       if (!isObsolete(partition)) continue
 
+      // Check again in the key's turn, since the layout may have changed by then.
       const deleteIfObsolete = async () => (isObsolete(partition) ? table.write([{ delete: rowKey }]) : undefined)
       deletions.push(this.#turns.run(key, deleteIfObsolete))
       if (deletions.length === recordLimits.perMessage) await Promise.all(deletions.splice(0))
@@ -292,11 +242,8 @@ export class Registers {
     return isVoter(voters, membership.self, layouts.id) && ownersOf(voters, partition).includes(membership.self)
   }
 
-  /** Reads a key's register. One from before a recovery counts as empty: the new lineage starts from the replicas. */
-  #load({ lineage }: Layout, key: string): Register {
-    const bytes = this.#deps.table.get(rowOfKey(key))
-    const saved = bytes && registerCodec.decode(bytes)
-    return saved?.lineage === lineage ? saved : { lineage, promised: noBallot, accepted: null }
+  #load(layout: Layout, key: string): Register {
+    return loadRegister(this.#deps.table, layout, key)
   }
 
   #save(key: string, register: Register): Promise<void> {
