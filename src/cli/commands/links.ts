@@ -1,21 +1,15 @@
 // `potluck link`: manages URLs through which people without potluck can view a file or directory, or upload files.
 
-import { existsSync, realpathSync } from 'node:fs'
-import { basename, resolve, sep } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
 import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
-import type { LongOptions } from '../../api/operation.ts'
-import type { Peer } from '../../api/operations.ts'
-import { isWithin } from '../../content/files/write/names.ts'
-import { downloadPrefix, followDirectory } from '../../content/files/write/temporary.ts'
-import { untilGap } from '../../core/inconclusive.ts'
 import { formatSize, givenSize, parseSize } from '../../core/units.ts'
-import { describeError, NodeError } from '../../peer/home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import { passwordFlag } from '../ask.ts'
 import { type Action, define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
+import { linkTo } from './link-target.ts'
 
 interface Flags {
   expires?: string
@@ -91,33 +85,6 @@ const createLink: Action = async (context, [ref = ''], flags) => {
   await reportLink(output, link)
 }
 
-type CreateOptions = NonNullable<Parameters<Peer['links']['create']>[1]>
-
-/**
- * Creates a link to `given`, which is a REF or a local path. An argument that exists on disk is a path if it begins
- * with `/`, `./` or `../`, or if it is no valid REF.
- */
-async function linkTo(peer: Peer, given: string, options: CreateOptions): Promise<LinkInfo> {
-  const isOnDisk = existsSync(given)
-  const looksLikePath = /^\.{0,2}\//.test(given)
-  if (isOnDisk && looksLikePath) return await linkToPath(peer, given, options)
-
-  try {
-    return await peer.links.create(given, options)
-  } catch (error) {
-    const mayBePath = isOnDisk && describeError(error).code.startsWith('REF_')
-    if (!mayBePath) throw error
-    return await linkToPath(peer, given, options)
-  }
-}
-
-async function linkToPath(peer: Peer, given: string, options: CreateOptions): Promise<LinkInfo> {
-  const { signal, onProgress, upload, ticket, name } = options
-  const path = ticket ? realpathSync(given) : resolve(given)
-  const ref = await refOfPath(peer, path, { signal, onProgress, upload, ticket })
-  return await peer.links.create(ref, { ...options, name: name ?? basename(resolve(given)) })
-}
-
 /** Prints the ticket, the URL or both, whichever was asked for. */
 async function reportLink(output: Output, link: LinkInfo): Promise<void> {
   const { url, opens, note, ticket, ticketNote, expires, upload } = link
@@ -126,7 +93,8 @@ async function reportLink(output: Output, link: LinkInfo): Promise<void> {
 
   // Omit the QR code if only this machine can open the link.
   const code = showsUrl && opens !== 'machine' ? `\n\n${renderUnicodeCompact(url)}\n` : ''
-  await output.result(link, addresses + code, addresses)
+  const onTerminal = addresses + code
+  await output.result(link, onTerminal, addresses)
 
   const end = expires === null ? `'${commands.linkRm()}' revokes it` : `it expires ${timeOf(expires)}`
   const verb = upload ? '' : 'shows '
@@ -173,43 +141,6 @@ const registerManaging: Register = (link) => {
       }
     }),
   })
-}
-
-/**
- * Returns a REF for a local path. Inside a shared folder it is the path in that folder, so that the link follows
- * changes. Any other path is added to the store, and the REF is its CID.
- */
-async function refOfPath(
-  peer: Peer,
-  path: string,
-  { upload, ticket, ...options }: LongOptions & Record<'upload' | 'ticket', boolean | undefined>,
-): Promise<string> {
-  const { signal } = options
-  // An incomplete list still has every folder that is open here.
-  const listed = untilGap(peer.folders.list({ signal }), () => {})
-  // Listing fails on a machine that is not a member, which has no folders.
-  const folders = await Array.fromAsync(listed).catch(() => [])
-
-  const folder = folders.find(({ path: root }) => root !== null && `${path}${sep}`.startsWith(`${root}${sep}`))
-  if (folder) {
-    const segments = path.slice(folder.path!.length).split(sep)
-    return [folder.name, ...segments].filter((part) => part !== '').join('/')
-  }
-  if (upload)
-    throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; '${commands.folderShare()}' makes one`)
-
-  const innerFolder = ticket && folders.find(({ path: root }) => root !== null && isWithin(root, path))
-  if (innerFolder)
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `'${path}' contains the shared folder '${innerFolder.name}', whose ignored files the link would show; link to that folder, or use '${commands.send('PATH')}'`,
-    )
-
-  // A ticket gives what `send` would.
-  const ignore = [followDirectory, `${downloadPrefix}*`]
-  const sendOptions = ticket && { hidden: true, ignore, preserveMode: true, preserveMtime: true }
-  // No pin is needed: the link protects the content from garbage collection.
-  return (await peer.add(path, { ...options, ...sendOptions, pin: false })).cid
 }
 
 const audienceTexts = {

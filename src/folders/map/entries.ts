@@ -14,6 +14,9 @@ import { neverHad } from './repeated-dots.ts'
 import { thinned } from './thinning.ts'
 import type { Dot, Entry, Form, Purged, Row, Vector, Version } from './types.ts'
 
+/** The first revision of the stored format (`Form`) in which a purged dot can stand for a range of dots. */
+const firstFormWithRanges = 2
+
 export const emptyRow: Row = { live: [], past: [], purged: [], below: undefined }
 
 export function isEmpty({ live, past, purged, below }: Row): boolean {
@@ -37,11 +40,13 @@ export interface Side {
 }
 
 /**
- * Joins two rows, except for the subdirectory (`below`), which the caller joins separately. Both sides are known to
- * still have the versions that ended after `keptSinceMs`. By default that is not known for any time.
+ * Joins two rows, except for the subdirectory (`below`), which the caller joins separately.
+ *
+ * Both sides must still have the versions that ended after `keptSinceMs`. That time is needed only to recognize a reused
+ * dot from a side's history. With the default, no history counts as complete.
  */
 export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINITY): Omit<Row, 'below'> {
-  if (isNewTo(a, b.row)) return b.row
+  if (isFirstWrite(b.row, a)) return b.row
 
   const live = sorted([
     ...a.row.live.filter((entry) => staysLive(entry, b, keptSinceMs)),
@@ -65,12 +70,13 @@ function staysLive(entry: Entry, { row, vector }: Side, keptSinceMs: number): bo
   const isDotReused = row.live.some(({ dot }) => isSameDot(dot, entry.dot))
   if (isDotReused) return !row.past.some(isSameWrite)
 
-  // The other side has seen the dot but lacks it, so it has ended the entry, unless its history proves otherwise.
+  // The other side has seen the dot but lacks the entry, so normally it has ended it. The exception is a reused dot:
+  // if that side's history is complete and has no such write, it never had the entry.
   return neverHad(row, entry, keptSinceMs, isSameWrite)
 }
 
-/** The fast path for nearly all rows of a new folder: a single write that the other side has not seen. */
-function isNewTo({ row, vector }: Side, { live, past, purged }: Row): boolean {
+/** The fast path for nearly all rows of a new folder: a single write, which the other, empty side has not seen. */
+function isFirstWrite({ live, past, purged }: Row, { row, vector }: Side): boolean {
   const isSingleWrite = live.length === 1 && past.length === 0 && purged.length === 0
   return isSingleWrite && row === emptyRow && !hasSeen(vector, live[0]!.dot)
 }
@@ -93,13 +99,20 @@ export function purge(row: Row, form: Form): Row {
   return { ...row, past: [], purged }
 }
 
+/** The row without the versions that `isGone` selects. They are recorded as purged, so no join brings them back. */
+export function purgeSome(row: Row, isGone: (version: Version) => boolean, form: Form): Row {
+  const staying = [...row.live, ...row.past.filter((version) => !isGone(version))]
+  const going = row.past.filter(isGone).map(({ dot }) => widenedToRange(dot, staying, form))
+  const purged = withoutRedundant([...row.purged, ...going])
+  return { ...row, purged, past: keptVersions(row.past, { live: row.live, purged }) }
+}
+
 /**
  * Makes a purged dot cover all earlier dots of its writer too (a *range*), unless one of those must stay. A writer's
  * dots reach every machine in order, so this row has seen all the earlier ones.
  */
 function widenedToRange(purged: Purged, staying: readonly Entry[], form: Form): Purged {
-  const hasFormatRanges = form >= 2
-  if (!hasFormatRanges) return purged
+  if (form < firstFormWithRanges) return purged
 
   const isCovered = ({ dot }: Entry): boolean => dot.writer === purged.writer && dot.count <= purged.count
   return staying.some(isCovered) ? purged : { ...purged, andEarlier: true }
@@ -135,38 +148,31 @@ function isInRange(ranges: Vector, dot: Dot): boolean {
 export const unknownForgottenMs = 1
 
 /**
- * The row without the versions that ended before `beforeMs`. `isKnown` tells whether the machine that chose this cutoff
- * had seen the write that ended a version. If not, the version has not had its retention period, whatever its date. It
- * is then kept, with its end time set to the cutoff.
+ * The row without the versions that ended before the cutoff `beforeMs`.
+ *
+ * `isKnown` tells whether the machine that chose the cutoff had seen the write that ended a version. If it had not, the
+ * version has not had its retention period yet, so it is kept and counts as ended at the cutoff.
  */
 export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean = () => true): Row {
   if (row.past.every(({ untilMs }) => untilMs >= beforeMs)) return row
 
-  const past = row.past.flatMap((version) => {
-    if (version.untilMs >= beforeMs) return [version]
-    return version.by && !isKnown(version.by) ? [{ ...version, untilMs: beforeMs }] : []
-  })
+  const past: Version[] = []
+  for (const version of row.past) {
+    if (version.untilMs >= beforeMs) past.push(version)
+    else if (version.by && !isKnown(version.by)) past.push({ ...version, untilMs: beforeMs })
+  }
   return { ...row, past: past.sort(compareVersions) }
-}
-
-/** The row without the versions that `isGone` selects. They are recorded as purged, so no join brings them back. */
-export function purgeSome(row: Row, isGone: (version: Version) => boolean, form: Form): Row {
-  const staying = [...row.live, ...row.past.filter((version) => !isGone(version))]
-  const going = row.past.filter(isGone).map(({ dot }) => widenedToRange(dot, staying, form))
-  const purged = withoutRedundant([...row.purged, ...going])
-  return { ...row, purged, past: keptVersions(row.past, { live: row.live, purged }) }
 }
 
 /** The versions to keep, newest first: deduplicated, thinned, and without purged or live ones. */
 function keptVersions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
   const purgedKeys = new Set(purged.map(keyOfDot))
+  const ranges = rangesOf(purged)
+  const isPurged = ({ dot }: Entry): boolean => purgedKeys.has(keyOfDot(dot)) || isInRange(ranges, dot)
   const isLive = ({ dot, item }: Entry): boolean =>
     live.some((entry) => isSameDot(entry.dot, dot) && isSameContent(entry.item, item))
 
-  const ranges = rangesOf(purged)
-  const newestFirst = all
-    .filter((version) => !purgedKeys.has(keyOfDot(version.dot)) && !isInRange(ranges, version.dot) && !isLive(version))
-    .sort(compareVersions)
+  const newestFirst = all.filter((version) => !isPurged(version) && !isLive(version)).sort(compareVersions)
   return thinned(uniqueBy(newestFirst, keyOfEntry), live)
 }
 
@@ -174,11 +180,13 @@ function compareVersions(a: Version, b: Version): number {
   return b.untilMs - a.untilMs || compareDots(a.dot, b.dot) || compareTexts(endOf(a), endOf(b))
 }
 
+const afterAllKeys = '\uffff'
+
 /**
- * Sorts a version whose ending write is known before the placeholder that a join creates. Both have the same end time
- * if the ending machine's clock was behind.
+ * The sort key of the write that ended a version. A join's placeholder has no such write, and sorts last, so that
+ * deduplication keeps the real version. Both have the same end time if the ending machine's clock was behind.
  */
-const endOf = ({ by }: Version) => (by ? keyOfDot(by) : '\uffff')
+const endOf = ({ by }: Version) => (by ? keyOfDot(by) : afterAllKeys)
 
 export function isSameDot(a: Dot, b: Dot): boolean {
   return a.count === b.count && a.writer === b.writer

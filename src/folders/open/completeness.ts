@@ -16,6 +16,9 @@ import type { Arrival } from './arrival.ts'
 /** The row that exists from `folder share` until the end of the first scan, which a restart may interrupt. */
 export const firstScanKey = (id: string): string => `first-scan/${id}`
 
+/** How long the first scan is prolonged for files that are still being written. */
+const busyFilesWaitMs = folderLimits.firstScanMs / 2
+
 interface Deps {
   table: Table
   clock: Clock
@@ -69,12 +72,12 @@ export class Completeness extends WakeableWorker {
   get isFirstScan(): boolean {
     // A plain folder's state can be fetched as soon as the scan ends. A private one must first be added to its groups,
     // which `step` waits for.
-    return this.#folder.isPrivate ? this.#stage !== 'done' : this.#refreshIsScanning()
+    return this.#folder.isPrivate ? this.#stage !== 'done' : this.#isScanning()
   }
 
   /** Why files may be missing from the list now. Undefined if it is whole. */
   async why(signal: AbortSignal): Promise<string | undefined> {
-    const gap = await this.#gap(signal)
+    const gap = await this.#findGap(signal)
     return gap?.why
   }
 
@@ -83,33 +86,34 @@ export class Completeness extends WakeableWorker {
    * path, split at its slashes. If a file is there, the rest of the list does not matter, and there is no error.
    */
   doubt(signal: AbortSignal, names: readonly string[] = []): Promise<Error | undefined> {
-    return this.#wait(this.#deps.clock.monotonicMs(), signal, names)
+    return this.#waitForWholeList(this.#deps.clock.monotonicMs(), signal, names)
   }
 
   /** Like `doubt`, for a search that must answer promptly: it waits only just after the folder was opened. */
   promptDoubt(signal: AbortSignal): Promise<Error | undefined> {
-    return this.#wait(this.#openedMs, signal, [])
-  }
-
-  async #wait(sinceMs: number, signal: AbortSignal, names: readonly string[]): Promise<Error | undefined> {
-    const { clock } = this.#deps
-    for (;;) {
-      const gap = await this.#gap(signal)
-      if (!gap || (await this.#hasFile(names))) return undefined
-
-      const waitedMs = clock.monotonicMs() - sinceMs
-      if (!gap.isWorthWaiting || waitedMs >= folderLimits.firstScanMs)
-        return new FoldersError('FOLDER_INCOMPLETE', `${gap.why}; ${folderAdvice.awaitScan}`, { retryable: true })
-
-      await sleep(clock, Math.max(times.folderDiskPollMs, waitedMs / 4), signal)
-      await this.#folder.catchUp(signal)
-    }
+    return this.#waitForWholeList(this.#openedMs, signal, [])
   }
 
   /** Like `doubt`, but throws FOLDER_INCOMPLETE. */
   async require(signal: AbortSignal, names?: readonly string[]): Promise<void> {
     const doubt = await this.doubt(signal, names)
     if (doubt) throw doubt
+  }
+
+  async #waitForWholeList(sinceMs: number, signal: AbortSignal, names: readonly string[]): Promise<Error | undefined> {
+    const { clock } = this.#deps
+    for (;;) {
+      const gap = await this.#findGap(signal)
+      if (!gap || (await this.#hasFile(names))) return undefined
+
+      const waitedMs = clock.monotonicMs() - sinceMs
+      if (!gap.isWorthWaiting || waitedMs >= folderLimits.firstScanMs)
+        return new FoldersError('FOLDER_INCOMPLETE', `${gap.why}; ${folderAdvice.awaitScan}`, { retryable: true })
+
+      // The longer the wait has lasted, the less often it polls.
+      await sleep(clock, Math.max(times.folderDiskPollMs, waitedMs / 4), signal)
+      await this.#folder.catchUp(signal)
+    }
   }
 
   status(): string {
@@ -119,7 +123,7 @@ export class Completeness extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     if (this.#stage === 'done') return { next: 'never' }
     // Each step of the disk's workers wakes this one.
-    if (this.#refreshIsScanning()) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
+    if (this.#isScanning()) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
 
     await this.#folder.replication.untilFetchable(signal)
     await this.#deps.table.write([{ delete: firstScanKey(this.#folder.options.id) }])
@@ -128,28 +132,32 @@ export class Completeness extends WakeableWorker {
     return { next: 'never' }
   }
 
-  /** True while this machine's first scan runs. When it finds the scan ended, it advances `#stage`. */
-  #refreshIsScanning(): boolean {
-    if (this.#stage !== 'scanning') return false
+  /** Moves from `scanning` to `scanned` if the disk has finished the first scan. */
+  #updateStage(): void {
+    if (this.#stage !== 'scanning') return
     const { state, pending } = this.#folder.disk.status()
-    if (state === 'scanning' || state === 'paused') return true
+    if (state === 'scanning' || state === 'paused') return
 
     // A scan postpones the files that were written a moment ago. Wait for them, but some never stop changing.
     const nowMs = this.#deps.clock.monotonicMs()
     this.#visitedMs ??= nowMs
-    if (pending && nowMs - this.#visitedMs < folderLimits.firstScanMs / 2) return true
+    if (pending && nowMs - this.#visitedMs < busyFilesWaitMs) return
 
     this.#stage = 'scanned'
-    return false
   }
 
-  async #gap(signal: AbortSignal): Promise<Gap | undefined> {
+  #isScanning(): boolean {
+    this.#updateStage()
+    return this.#stage === 'scanning'
+  }
+
+  async #findGap(signal: AbortSignal): Promise<Gap | undefined> {
     const { options, state, disk, arrival, firstScanner, access } = this.#folder
     // After a revocation the list is final, however far it had got.
     if (access === 'none') return undefined
 
     const incompleteText = `the folder '${options.name}' does not list all its files yet`
-    if (this.#refreshIsScanning())
+    if (this.#isScanning())
       return {
         why: `${incompleteText}: its first scan has not finished`,
         isWorthWaiting: disk.status().state !== 'paused',
@@ -165,8 +173,8 @@ export class Completeness extends WakeableWorker {
     const hasList = Boolean(state.cid)
     if (hasList) return undefined
 
-    // Without any list, the folder is either empty or has not arrived. It counts as empty once neither its directory on
-    // this machine waits for the shared state, nor a machine that shared it still owes its list.
+    // No list has arrived. The folder counts as empty, unless a list is still expected: because its directory here
+    // waits for the shared state, or because a machine that shared it has not sent its list yet.
     const isDirectoryWaiting = options.path !== undefined && !arrival.isComplete
     if (!isDirectoryWaiting) {
       const authors = await this.#folder.awaitedAuthors(signal)

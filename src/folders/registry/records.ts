@@ -23,11 +23,8 @@ import {
 } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../../core/shapes.ts'
-import { times } from '../../core/times.ts'
-import { lastDateMs } from '../../core/units.ts'
+import { message, type TypeOf } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
-import { folderLimits } from '../limits.ts'
 import {
   type Defined,
   type Definition,
@@ -39,55 +36,25 @@ import {
   type Renamed,
   renames,
 } from './definitions.ts'
+import {
+  decodedValue,
+  endedCodec,
+  type endedShape,
+  headCodec,
+  type headShape,
+  headsIn,
+  isCid,
+  isClosed,
+  peerOf,
+  pinnedCodec,
+  retentionShape,
+} from './record-formats.ts'
 
-/** The stored form of a `Head`. */
-const headShape = map('head', {
-  root: cid('CID'),
-  machine: text('name of a machine', limits.folderWriterCharactersMax),
-  atMs: count('time'),
-  files: count('number of files'),
-  bytes: count('size'),
-  why: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
-  isWhole: flag,
-  trouble: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
-  readsRetention: maybe(flag),
-  keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
-  isScanning: maybe(flag),
-  isFirstScan: maybe(flag),
-  acceptsPushes: maybe(flag),
-  edits: maybe(count('number of edits')),
-  grouped: maybe(cid('CID')),
-  sequence: maybe(count('sequence number')),
-  isClosed: maybe(flag),
-})
-
-const retention = map('retention', {
-  keepMs: count('time'),
-  atMs: count('time'),
-  historyMaxBytes: maybe(count('size')),
-})
-export type RetentionSetting = TypeOf<typeof retention>
+export type RetentionSetting = TypeOf<typeof retentionShape>
 export type AuthoredRetention = RetentionSetting & { author: PeerId }
-export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+export const retentionSettings = message(retentionShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
-const headCodec = message(headShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
-
-const states = list('list of CIDs', text('CID', limits.cidCharactersMax), folderLimits.writersMax)
-const pinnedCodec = message(states, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
-
-const endedShape = map('ended folder', {
-  name: text('name', limits.recordKeyBytesMax),
-  ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
-  keepMs: count('time'),
-  atMs: count('time', lastDateMs - times.trashMs),
-  /** The last states of all machines. */
-  states,
-  /** How long the removed folder keeps its copies before its time in the trash begins. */
-  sparedMs: maybe(count('time')),
-  createdMs: maybe(count('time')),
-})
 export type Ended = TypeOf<typeof endedShape>
-const endedCodec = message(endedShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 /** The record that a machine publishes for a folder that it has open. */
 export interface Head {
@@ -172,6 +139,8 @@ const endedPrefix = 'folder-ended/'
 const retentionPrefix = 'folder-retention/'
 const pinnedPrefix = 'folder-pinned/'
 
+const headKey = (id: string, peer: PeerId): string => `${headPrefix}${id}/${peer}`
+
 export class FolderRecords {
   readonly #records: RecordAccess
   readonly #mayConvert: MayConvert
@@ -192,6 +161,8 @@ export class FolderRecords {
     return this.#records
   }
 
+  // Definitions
+
   /** Reads a folder's definition; undefined if there is none. Throws KEY_INVALID and QUORUM_UNAVAILABLE. */
   async get(name: string, options: Abortable = {}): Promise<Definition | undefined> {
     return requireConclusive(await this.read(name, options))
@@ -202,7 +173,10 @@ export class FolderRecords {
     return mapRead(await this.#records.get(keyOf(name), options), (found) => definitionOf(found, this.#mayConvert))
   }
 
-  /** Like `read`, but returns `unreached`, and does so also if a read that may be outdated has found nothing. */
+  /**
+   * Like `get`, but returns `unreached` if it cannot tell whether the folder exists: too few members answered, or a
+   * read that may be outdated has found nothing.
+   */
   async find(name: string, options: Abortable = {}): Promise<Definition | 'unreached' | undefined> {
     const found = await this.#records.get(keyOf(name), options)
     if (found instanceof Inconclusive) return 'unreached'
@@ -227,39 +201,6 @@ export class FolderRecords {
     const context = before ?? nothingSeen
     const value = definitions.encode({ id, keepMs, origin, converted, createdMs })
     await this.#records.put(keyOf(name), value, { ...options, context })
-  }
-
-  /** The new name of a folder that was renamed or merged. Returns `unreached` if too few members answered to tell. */
-  async renamed(id: string, options: Abortable = {}): Promise<Renamed | 'unreached' | undefined> {
-    const { stale, siblings } = acceptPartial(await this.#records.get(renamedPrefix + id, options))
-    const all = siblings.flatMap((sibling) => decodedValue(renames, sibling))
-    const [first] = all.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    if (first) return first
-    return stale ? 'unreached' : undefined
-  }
-
-  async setRenamed(id: string, renamed: Renamed, options: Abortable = {}): Promise<void> {
-    const { context } = acceptPartial(await this.#records.get(renamedPrefix + id, options))
-    await this.#records.put(renamedPrefix + id, renames.encode(renamed), { ...options, context })
-  }
-
-  /** The folder's retention settings: none if they were never changed, several after concurrent changes. */
-  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<AuthoredRetention[]>> {
-    const settingsIn = ({ siblings }: Found): AuthoredRetention[] =>
-      siblings.flatMap((sibling) =>
-        decodedValue(retentionSettings, sibling).map((setting) => ({ ...setting, author: sibling.author })),
-      )
-
-    const reads = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
-    return joinReads(reads.map((read) => mapRead(read, settingsIn)))
-  }
-
-  async setRetention(ids: Iterable<string>, setting: RetentionSetting, options: Abortable = {}): Promise<void> {
-    for (const id of ids) await this.#records.put(retentionPrefix + id, retentionSettings.encode(setting), options)
-  }
-
-  onRetention(id: string, listener: () => void): () => void {
-    return this.#records.watch(retentionPrefix + id, listener)
   }
 
   /** Removes a folder's definition. */
@@ -287,6 +228,66 @@ export class FolderRecords {
     return this.#listDecoded(folderPrefix, options, (found) => definitionOf(found, this.#mayConvert))
   }
 
+  onFolder(listener: (folder: Definition) => void): () => void {
+    return this.#records.watch(folderPrefix, (found) => {
+      const folder = definitionOf(found, this.#mayConvert)
+      if (folder) listener(folder)
+    })
+  }
+
+  // Renamed folders
+
+  /** The new name of a folder that was renamed or merged. Returns `unreached` if too few members answered to tell. */
+  async renamed(id: string, options: Abortable = {}): Promise<Renamed | 'unreached' | undefined> {
+    const { stale, siblings } = acceptPartial(await this.#records.get(renamedPrefix + id, options))
+    const all = siblings.flatMap((sibling) => decodedValue(renames, sibling))
+    const [first] = all.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    if (first) return first
+    return stale ? 'unreached' : undefined
+  }
+
+  async setRenamed(id: string, renamed: Renamed, options: Abortable = {}): Promise<void> {
+    const { context } = acceptPartial(await this.#records.get(renamedPrefix + id, options))
+    await this.#records.put(renamedPrefix + id, renames.encode(renamed), { ...options, context })
+  }
+
+  /** True if the folder does not have this ID. Undefined if too few members answered to tell. */
+  async lacksId(name: string, id: string, options: Abortable = {}): Promise<boolean | undefined> {
+    const found = await this.find(name, options)
+    if (found === 'unreached') return undefined
+    // Rivals are unrelated folders that were shared under the same name, and have not been renamed yet.
+    if (found?.ids.includes(id) || found?.rivals.some((rival) => rival.id === id)) return false
+
+    // The folder may still have the ID under a new name.
+    const renamed = await this.renamed(id, options)
+    if (renamed === 'unreached') return undefined
+    if (renamed && renamed.name !== name) return await this.lacksId(renamed.name, id, options)
+    return true
+  }
+
+  // Retention
+
+  /** The folder's retention settings: none if they were never changed, several after concurrent changes. */
+  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<AuthoredRetention[]>> {
+    const settingsIn = ({ siblings }: Found): AuthoredRetention[] =>
+      siblings.flatMap((sibling) =>
+        decodedValue(retentionSettings, sibling).map((setting) => ({ ...setting, author: sibling.author })),
+      )
+
+    const reads = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
+    return joinReads(reads.map((read) => mapRead(read, settingsIn)))
+  }
+
+  async setRetention(ids: Iterable<string>, setting: RetentionSetting, options: Abortable = {}): Promise<void> {
+    for (const id of ids) await this.#records.put(retentionPrefix + id, retentionSettings.encode(setting), options)
+  }
+
+  onRetention(id: string, listener: () => void): () => void {
+    return this.#records.watch(retentionPrefix + id, listener)
+  }
+
+  // Removed folders
+
   /** The removed folders, with the states from which they can be restored. */
   ended(options: Abortable = {}): Promise<Concluded<Ended[]>> {
     return this.#listDecoded(endedPrefix, options, ({ siblings }) => {
@@ -304,19 +305,7 @@ export class FolderRecords {
     await this.#records.remove(endedPrefix + ids[0], options)
   }
 
-  /** True if the folder does not have this ID. Undefined if too few members answered to tell. */
-  async lacksId(name: string, id: string, options: Abortable = {}): Promise<boolean | undefined> {
-    const found = await this.find(name, options)
-    if (found === 'unreached') return undefined
-    // Rivals are unrelated folders that were shared under the same name, and have not been renamed yet.
-    if (found?.ids.includes(id) || found?.rivals.some((rival) => rival.id === id)) return false
-
-    // The folder may still have the ID under a new name.
-    const renamed = await this.renamed(id, options)
-    if (renamed === 'unreached') return undefined
-    if (renamed && renamed.name !== name) return await this.lacksId(renamed.name, id, options)
-    return true
-  }
+  // Heads
 
   /** The latest head of each machine that has the folder open. */
   heads(id: string, { onAny, ...options }: HeadsOptions = {}): Promise<Concluded<Head[]>> {
@@ -332,19 +321,19 @@ export class FolderRecords {
 
   /** One machine's latest head, as far as the members that answer know it. */
   async head(id: string, peer: PeerId, options: Abortable): Promise<Head | undefined> {
-    const found = acceptPartial(await this.#records.get(`${headPrefix}${id}/${peer}`, options))
+    const found = acceptPartial(await this.#records.get(headKey(id, peer), options))
     return headsIn(found)[0]
   }
 
   /** True if the machine is known to have removed its head. */
   async hasClosed(id: string, peer: PeerId, options: Abortable = {}): Promise<boolean> {
-    const found = await this.#records.get(`${headPrefix}${id}/${peer}`, options)
+    const found = await this.#records.get(headKey(id, peer), options)
     return !(found instanceof Inconclusive) && isClosed(found)
   }
 
   /** Publishes a head. Returns the heads of earlier runs that it has replaced. */
   async publishHead(id: string, head: Head, options: Abortable & { isQuiet?: boolean } = {}): Promise<Head[]> {
-    const key = `${headPrefix}${id}/${head.peer}`
+    const key = headKey(id, head.peer)
 
     /** Returns true if the record has no value besides the new head. */
     const put = async (context: string | undefined): Promise<boolean> => {
@@ -379,7 +368,7 @@ export class FolderRecords {
    * can delay publishing its head until a listing asks for it.
    */
   listsOwnHead(id: string, self: PeerId): boolean {
-    return this.#records.isOwner(`${headPrefix}${id}/${self}`)
+    return this.#records.isOwner(headKey(id, self))
   }
 
   beforeListingHeads(id: string, prepare: () => Promise<unknown> | undefined): () => void {
@@ -387,8 +376,19 @@ export class FolderRecords {
   }
 
   async removeHead(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
-    await this.#records.remove(`${headPrefix}${id}/${peer}`, options)
+    await this.#records.remove(headKey(id, peer), options)
   }
+
+  /** Calls back for each new head, and without a head when a machine closes the folder. The result unsubscribes. */
+  onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
+    return this.#records.watch(`${headPrefix}${id}/`, (found) => {
+      const [head] = headsIn(found)
+      if (head) listener(head.peer, head)
+      if (isClosed(found)) listener(peerOf(found), undefined)
+    })
+  }
+
+  // The states that members keep
 
   /**
    * Reads the record that lists the CIDs of the folder's pinned states. Legacy replication and restores from the trash
@@ -399,6 +399,10 @@ export class FolderRecords {
       const cids = siblings.flatMap((sibling) => decodedValue(pinnedCodec, sibling).flat())
       return [...new Set(cids)].filter(isCid)
     })
+  }
+
+  async setPinned(id: string, cids: readonly string[], options: Abortable = {}): Promise<void> {
+    await this.#records.put(pinnedPrefix + id, pinnedCodec.encode(cids), options)
   }
 
   /**
@@ -430,26 +434,6 @@ export class FolderRecords {
     })
   }
 
-  async setPinned(id: string, cids: readonly string[], options: Abortable = {}): Promise<void> {
-    await this.#records.put(pinnedPrefix + id, pinnedCodec.encode(cids), options)
-  }
-
-  /** Calls back for each new head, and without a head when a machine closes the folder. The result unsubscribes. */
-  onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
-    return this.#records.watch(`${headPrefix}${id}/`, (found) => {
-      const [head] = headsIn(found)
-      if (head) listener(head.peer, head)
-      if (isClosed(found)) listener(peerOf(found), undefined)
-    })
-  }
-
-  onFolder(listener: (folder: Definition) => void): () => void {
-    return this.#records.watch(folderPrefix, (found) => {
-      const folder = definitionOf(found, this.#mayConvert)
-      if (folder) listener(folder)
-    })
-  }
-
   /** Lists the records below a prefix, without those for which `decode` returns undefined. */
   async #listDecoded<T>(
     prefix: string,
@@ -468,37 +452,4 @@ export class FolderRecords {
 function keyOf(name: string): string {
   requireName(name)
   return folderPrefix + name.normalize('NFC')
-}
-
-/** A list with the sibling's decoded value. It is empty for a removal, and for a value that cannot be decoded. */
-function decodedValue<T>(format: { decode(bytes: Uint8Array): T }, { value }: Found['siblings'][number]): T[] {
-  return value ? decoded(format, value) : []
-}
-
-/** A machine's heads, newest first. Those that another machine wrote are ignored: they could claim a false copy. */
-function headsIn(found: Found): Head[] {
-  const peer = peerOf(found)
-  const own = siblingsByOwnerIn(found).flatMap((sibling) => decodedValue(headCodec, sibling))
-  return own.map((head) => ({ peer, ...head })).sort((a, b) => b.atMs - a.atMs)
-}
-
-function isClosed(found: Found): boolean {
-  const own = siblingsByOwnerIn(found)
-  return own.length > 0 && own.every(({ value }) => value === undefined)
-}
-
-function siblingsByOwnerIn(found: Found): Found['siblings'] {
-  return found.siblings.filter(({ author }) => author === peerOf(found))
-}
-
-function peerOf({ key }: Pick<Found, 'key'>): PeerId {
-  return key.slice(key.lastIndexOf('/') + 1) as PeerId
-}
-
-function isCid(text: string): boolean {
-  try {
-    return Boolean(CID.parse(text))
-  } catch {
-    return false
-  }
 }

@@ -4,12 +4,10 @@
 
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
-import type { Loss, Version } from '../map/types.ts'
-import type { Differing } from './compare.ts'
-import { belongsTo, extentOf, isRolledBack, type MassSnapshot } from './extent.ts'
-import { massLimits } from './limits.ts'
+import type { Loss } from '../map/types.ts'
+import { CurrentLosses, mainIdOf } from './current-losses.ts'
 import type { Stored } from './loss-window.ts'
-import { lostOf, type Measured, massThreshold, measureLoss } from './losses.ts'
+import { lostOf, massThreshold, measureLoss } from './losses.ts'
 import { type FolderSnapshots, isMassChange, type Kept } from './snapshots.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
@@ -19,9 +17,6 @@ export interface Report {
   /** The change is undone by restoring only the deleted files, which leaves later work alone. */
   isDeletion: boolean
 }
-
-/** Equal snapshots that several machines took at once are listed as one. The first of their IDs stands for all. */
-const mainIdOf = ({ ids }: Kept): string => ids[0]!
 
 /** Handles a failed measurement: its result is unknown, unless the caller has aborted. */
 function unmeasured({ signal }: Abortable): () => undefined {
@@ -36,13 +31,9 @@ export class MassReports {
   readonly #folder: SnapshotsFolder
   readonly #snapshots: FolderSnapshots
   readonly #turns = new Turns()
-  /**
-   * The last measurement of each mass change, by snapshot ID. `unixfsRoot` is the folder's content at that time, and
-   * `nextMs` is when it may be measured again.
-   */
-  readonly #measured = new Map<string, { loss: Measured; unixfsRoot: string; nextMs: number }>()
-  /** Caches the pairs of snapshots in which the later one lacks files of the earlier. */
-  readonly #distinctPairs = new Set<string>()
+  readonly #losses: CurrentLosses
+  /** The pairs of snapshots in which the later one is known to lack files of the earlier. */
+  readonly #pairsWithLoss = new Set<string>()
   /** Called with the state in which a mass change was found to be undone. */
   onUndone = (_: Stored): void => {}
 
@@ -50,6 +41,7 @@ export class MassReports {
     this.#deps = deps
     this.#folder = folder
     this.#snapshots = snapshots
+    this.#losses = new CurrentLosses(deps, folder, snapshots)
   }
 
   /**
@@ -60,9 +52,7 @@ export class MassReports {
     return this.#turns.run(async () => {
       const all = this.#snapshots.isEmpty ? [] : await this.#snapshots.list()
       const open = all.filter((kept) => this.#isOpen(kept))
-      for (const id of this.#measured.keys()) {
-        if (!open.some((kept) => mainIdOf(kept) === id)) this.#measured.delete(id)
-      }
+      this.#losses.retain(open)
 
       const reports: Report[] = []
       for (const [at, kept] of open.entries()) {
@@ -115,11 +105,10 @@ export class MassReports {
     await this.#snapshots.remove(purged, options)
   }
 
+  /** True for a mass change that has not been recorded as undone. */
   #isOpen(kept: Kept): boolean {
-    return (
-      isMassChange(kept) &&
-      !this.#snapshots.removals.observed.some(({ id, isUndone }) => isUndone && kept.ids.includes(id))
-    )
+    if (!isMassChange(kept)) return false
+    return !this.#snapshots.removals.observed.some(({ id, isUndone }) => isUndone && kept.ids.includes(id))
   }
 
   /**
@@ -130,16 +119,17 @@ export class MassReports {
     const deps = { ...this.#deps, nodes: this.#folder.state.nodes }
     for (const other of later) {
       const key = `${mainIdOf(kept)} ${mainIdOf(other)}`
-      if (this.#distinctPairs.has(key)) continue
+      if (this.#pairsWithLoss.has(key)) continue
 
       const pair = { before: kept.snapshot.top, now: other.snapshot.top }
       const loss = await measureLoss(deps, pair, options).catch(unmeasured(options))
       if (loss && lostOf(loss) === 0) return true
-      if (loss) this.#distinctPairs.add(key)
+      if (loss) this.#pairsWithLoss.add(key)
     }
     return false
   }
 
+  /** Records that a mass change was undone. `removals.observe` saves the list that its callback returns. */
   #markUndone({ ids }: Kept): Promise<void> {
     // The present, on the clock by which snapshots age (see upkeep.ts).
     const nowMs = Math.ceil(this.#deps.pins.passed.elapsedAtMostMs)
@@ -161,8 +151,9 @@ export class MassReports {
     if (snapshot.kind !== 'massChange') return undefined
 
     const threshold = massThreshold(snapshot.top.files)
-    const currentLoss = await this.#measure({ ...kept, snapshot }, options).catch(unmeasured(options))
-    if (currentLoss && lostOf(currentLoss) < threshold / 2) {
+    const currentLoss = await this.#losses.measure({ ...kept, snapshot }, options).catch(unmeasured(options))
+    const undoneBelowFiles = threshold / 2
+    if (currentLoss && lostOf(currentLoss) < undoneBelowFiles) {
       await this.#markUndone(kept)
       this.onUndone({ cid: cid!, state })
       return undefined
@@ -175,45 +166,5 @@ export class MassReports {
     const beganAsDeletion = initialLoss.rewritten === 0 && initialLoss.added === 0
     const isDeletion = beganAsDeletion && loss.rewritten < threshold
     return { kept, loss, isDeletion }
-  }
-
-  async #measure(
-    kept: Kept & { snapshot: MassSnapshot },
-    { isFresh, signal }: Abortable & { isFresh?: boolean },
-  ): Promise<Measured> {
-    const { name, snapshot } = kept
-    const { clock } = this.#deps
-    const { nodes, state } = this.#folder.state
-
-    // The last measurement is exact if the folder's content has not changed since.
-    const last = this.#measured.get(mainIdOf(kept))
-    const unixfsRoot = `${state.top?.unixfsRoot}`
-    if (last?.unixfsRoot === unixfsRoot) return last.loss
-
-    // Otherwise it is reused until `nextMs`, except after a complete restore, which must end the report at once.
-    const isRestored = snapshot.top.unixfsRoot.equals(state.top?.unixfsRoot)
-    const mayBeOld = !isFresh && !isRestored
-    if (last && mayBeOld && clock.monotonicMs() < last.nextMs) return last.loss
-
-    // Only a view (a folder opened just for reading) fetches the snapshot's map here. Others do so in the background.
-    if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
-
-    // Count only the files that were lost during the mass change (its `extent` in time), and leave out those that have
-    // since got back content from before the snapshot.
-    const extent = await extentOf(nodes, snapshot, state.top)
-    let comparedCount = 0
-    const isPartOfChange = (version: Version | undefined, { now }: Differing): boolean => {
-      comparedCount++
-      return belongsTo(extent, version) && !isRolledBack(snapshot, extent, now)
-    }
-
-    const pair = { before: snapshot.top, now: state.top }
-    const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts: isPartOfChange, signal })
-
-    // The more files a measurement had to compare, the longer its result is reused.
-    const fileCount = comparedCount + loss.moved + loss.added
-    const nextMs = clock.monotonicMs() + Math.max(0, fileCount - massLimits.cheapFiles) * massLimits.msPerFile
-    this.#measured.set(mainIdOf(kept), { loss, unixfsRoot, nextMs })
-    return loss
   }
 }

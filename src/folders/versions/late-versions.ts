@@ -8,11 +8,15 @@ import { decode, encode } from '@ipld/dag-cbor'
 import type { PassedTime } from '../../content/pins/retention.ts'
 import type { Table } from '../../core/ports.ts'
 
-/**
- * `atMs` is when some versions arrived, and `endMs` is the earliest end among them. A list of arrivals ascends in both
- * values.
- */
-type LateArrival = readonly [atMs: number, endMs: number]
+/** A list of arrivals ascends in both values. */
+interface LateArrival {
+  /** When some versions arrived. */
+  atMs: number
+  /** The earliest end among them. */
+  endMs: number
+}
+
+type StoredArrival = [atMs: number, endMs: number]
 
 export const lateVersionsKey = (id: string): string => `sightings/${id}`
 
@@ -22,21 +26,21 @@ const resolution = 1 / 32
 /** Adds an arrival, and drops the entries that it makes redundant. Pure. */
 export function withArrival(
   before: readonly LateArrival[],
-  [atMs, endMs]: LateArrival,
+  { atMs, endMs }: LateArrival,
   periodMs: number,
 ): LateArrival[] {
   const slotOf = (ms: number): number => Math.floor(ms / Math.max(1, periodMs * resolution))
 
   // An entry whose end is no earlier than the new one is redundant: the new entry keeps as much, and for longer.
-  const needed = before.filter(([, otherEndMs]) => otherEndMs < endMs)
+  const needed = before.filter((other) => other.endMs < endMs)
 
   // The entries of earlier slots stay as they are.
-  const mergeFrom = needed.findIndex(([otherMs]) => slotOf(otherMs) >= slotOf(atMs))
-  if (mergeFrom < 0) return [...needed, [atMs, endMs]]
+  const mergeFrom = needed.findIndex((other) => slotOf(other.atMs) >= slotOf(atMs))
+  if (mergeFrom < 0) return [...needed, { atMs, endMs }]
 
   // The others merge with the new arrival. The list ascends, so the first of them has the earliest end.
-  const [, earliestEndMs] = needed[mergeFrom]!
-  return [...needed.slice(0, mergeFrom), [atMs, earliestEndMs]]
+  const merged = { atMs, endMs: needed[mergeFrom]!.endMs }
+  return [...needed.slice(0, mergeFrom), merged]
 }
 
 export class LateVersions {
@@ -51,33 +55,35 @@ export class LateVersions {
   }
 
   note(endMs: number, periodMs: number): Promise<void> {
-    return this.#write(withArrival(this.#recent(periodMs), [this.#time.elapsedAtMostMs, endMs], periodMs))
+    const recent = this.#recent(periodMs)
+    const arrival = { atMs: this.#time.elapsedAtMostMs, endMs }
+    return this.#write(withArrival(recent, arrival, periodMs))
   }
 
-  /** The earliest end of a version that arrived within the period. */
+  /** The earliest end of a version that arrived within the period. Also corrects stored times that are in the future. */
   async earliestEndMs(periodMs: number): Promise<number> {
     const recent = this.#recent(periodMs)
 
     // Cap arrival times that were recorded during a clock jump that no other machine has confirmed.
     const mostMs = this.#time.elapsedAtMostMs
-    if (recent.some(([atMs]) => atMs > mostMs))
-      await this.#write(recent.map(([atMs, endMs]) => [Math.min(atMs, mostMs), endMs]))
+    if (recent.some(({ atMs }) => atMs > mostMs))
+      await this.#write(recent.map(({ atMs, endMs }) => ({ atMs: Math.min(atMs, mostMs), endMs })))
 
     const [oldest] = recent
-    if (!oldest) return Number.POSITIVE_INFINITY
-
-    const [, earliestEndMs] = oldest
-    return earliestEndMs
+    return oldest ? oldest.endMs : Number.POSITIVE_INFINITY
   }
 
   #recent(periodMs: number): LateArrival[] {
     const bytes = this.#table.get(this.#key)
-    const arrivals = bytes ? decode<LateArrival[]>(bytes) : []
+    const stored = bytes ? decode<StoredArrival[]>(bytes) : []
+    const arrivals = stored.map(([atMs, endMs]) => ({ atMs, endMs }))
+
     const sinceMs = this.#time.elapsedMs - periodMs
-    return arrivals.filter(([atMs]) => atMs > sinceMs)
+    return arrivals.filter(({ atMs }) => atMs > sinceMs)
   }
 
   #write(arrivals: readonly LateArrival[]): Promise<void> {
-    return this.#table.write([{ put: this.#key, value: encode(arrivals) }])
+    const stored = arrivals.map(({ atMs, endMs }): StoredArrival => [atMs, endMs])
+    return this.#table.write([{ put: this.#key, value: encode(stored) }])
   }
 }

@@ -2,8 +2,8 @@
 // It goes by *tags*, which identify the version of a directory that the mount last saw. Directories whose tags are
 // unchanged cause no search of the folder's tree.
 import {
-  locateDeparted,
-  locateDirectories,
+  locateDeparted as followByTag,
+  locateDirectories as followLastMove,
   locateReplaced,
   movedPath,
   withAncestors,
@@ -21,8 +21,9 @@ export async function locate(tree: Tree, directories: readonly KnownDirectory[])
   const { nodes, state } = tree
   const paths = directories.map(({ path }) => path)
   const tags = await tagsAt(tree, paths)
-  const hasDirectory = (path: string): boolean => Boolean(tags.get(path))
+  const hasDirectory = (path: string): boolean => (tags.get(path) ?? noDirectory) !== noDirectory
 
+  // A tag that the mount does not know is undefined, so its directory always counts as changed.
   const changedDirectories: TaggedPath[] = []
   for (const { path, tag } of directories) {
     if (tag !== tags.get(path)) changedDirectories.push({ path, tag: tag ?? noDirectory })
@@ -58,10 +59,10 @@ async function locateMissing(
   { nodes, state }: Tree,
   missingDirectories: readonly TaggedPath[],
 ): Promise<Map<string, string>> {
-  const tagMatches = await locateDeparted(nodes, state.top, missingDirectories)
+  const tagMatches = await followByTag(nodes, state.top, missingDirectories)
 
   const unmatchedPaths = missingDirectories.map(({ path }) => path).filter((path) => !tagMatches.has(path))
-  const guesses = await locateDirectories(nodes, state.top, unmatchedPaths)
+  const guesses = await followLastMove(nodes, state.top, unmatchedPaths)
 
   return new Map([...tagMatches, ...guesses])
 }

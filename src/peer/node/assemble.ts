@@ -1,44 +1,32 @@
 // Wires the components of an online peer: members, records, block exchange, routing and pins. `assemble` takes ports
 // and opens no file or socket, so that production and simulation are wired alike.
-// The ledger is the signed history of roles and folder keys. A circle is the part of the members that takes part in one
-// instance of records and pins: the readable one, or the vault, which has only sealed (encrypted) blocks.
-// `Ports.readable` is unrelated to the readable circle: it is the store plus the readable blocks outside it.
+//
+// The ledger is the signed history of roles and folder keys. A *circle* is the part of the members that takes part in
+// one instance of records and pins. `circles.readable` has plain content, and `circles.vault` only sealed (encrypted)
+// blocks.
 
-import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
-import type { Worker, WorkerLoop } from '../../base/worker.ts'
+import type { WorkerLoop } from '../../base/worker.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { openPins, type Pins } from '../../content/pins/pins.ts'
 import type { PinsDeps, PinsSettings, Roots } from '../../content/pins/ports.ts'
 import { Names } from '../../content/records/names.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Aliases } from '../../content/store/aliases.ts'
-import { membersOnly } from '../../core/members-only.ts'
-import type { PeerId } from '../../core/peer.ts'
 import type { PendingWrites } from '../../core/pending-writes.ts'
-import type {
-  BlockStore,
-  Dht,
-  FindProviders,
-  HttpsGet,
-  LinksOf,
-  Membership,
-  Table,
-  TransactionalTable,
-} from '../../core/ports.ts'
+import type { BlockStore, Dht, FindProviders, HttpsGet, LinksOf, Table, TransactionalTable } from '../../core/ports.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
-import { type Exchange, openExchange } from '../../network/exchange/exchange.ts'
+import type { Exchange } from '../../network/exchange/exchange.ts'
 import type { Members } from '../../network/members/members.ts'
 import { FolderKeys } from '../../network/rights/keys.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
-import { type Announcer, openAnnouncer } from '../../network/routing/announcer.ts'
-import { providerSearch } from '../../network/routing/find.ts'
+import type { Announcer } from '../../network/routing/announcer.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
-import { Ipns } from '../../network/routing/ipns.ts'
+import type { Ipns } from '../../network/routing/ipns.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { openFormerRights } from './former-rights.ts'
+import { openFetching, openPublishing } from './network-wiring.ts'
 import type { PublicPins } from './public-pins.ts'
 import { providing, announced as withAnnouncements } from './roots.ts'
 import { type StoragePorts, type Vault, type VaultDeps, VaultOpener } from './vault.ts'
@@ -51,7 +39,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   diskFreeBytes?: () => Promise<number>
   pendingWrites?: PendingWrites
   storedBytes?: () => number
-  /** The blocks to serve and read, if they include some outside the store. */
+  /** The store plus the blocks that can be read outside it. It has nothing to do with `circles.readable`. */
   readable?: BlockStore
   /** The roots that the store protects from garbage collection. */
   roots: Roots
@@ -158,7 +146,8 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
 
   // Replication would ask strangers for the cluster's blocks, and record the public pins as the cluster's.
   const pinWorkers = ports.publicPins ? [] : pins.workers
-  const loops = [...runWorkers(scope, { clock, log, activity }, [...workers, ...pinWorkers, keys]), ...cluster.loops]
+  const ownLoops = runWorkers(scope, { clock, log, activity }, [...workers, ...pinWorkers, keys])
+  const loops = [...ownLoops, ...cluster.loops]
 
   const names = new Names({ records })
   const closing = scope.move()
@@ -273,83 +262,4 @@ function vaultDepsOf(
     random,
     log,
   }
-}
-
-interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pick<Pins, 'holders'> {
-  blocksToServe: BlockStore
-}
-
-// The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
-// exchange's connected peers and the pins, which fetch through the exchange.
-async function openFetching(
-  ports: Ports,
-  settings: Settings,
-  { members, ledger, blocksToServe, holders }: FetchingDeps,
-): Promise<Pick<Components, 'exchange' | 'findHere' | 'findProviders'>> {
-  const { network, admission, dht, store, linksOf, clock, log } = ports
-  const exchangeNetwork = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
-  const mayServe = ports.publicPins?.hasBlock
-
-  const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
-  const search = { self: network.self, network, store, dht, holders, askConnected, clock, log }
-  // What this peer tells others must not reveal content that it does not serve.
-  const searchForOthers = mayServe ? { ...search, store: { has: mayServe }, holders: async function* () {} } : search
-  const findHere = providerSearch(searchForOthers)
-  const findProviders = providerSearch({ ...search, hubs: ports.hubs })
-
-  // Members answer only other members, so a hub that asked them would only time out.
-  const mayAsk = () => !settings.private || members.standing === 'member'
-  const membersToAsk = () => {
-    if (!mayAsk()) return []
-    return members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
-  }
-
-  // Check the role for each request, because a stream stays open when its peer loses its role.
-  const getsOnlyEncrypted = (peer: PeerId): boolean => {
-    if (!ledger.hasRoles) return false
-
-    const role = ledger.roleOf(peer)
-    return role === undefined || role === 'storage'
-  }
-
-  const openNetworkPorts = settings.private ? {} : { https: ports.https, findAddresses: dht.findAddresses?.bind(dht) }
-  const exchange: Exchange = await openExchange(
-    {
-      network: exchangeNetwork,
-      store: blocksToServe,
-      linksOf,
-      isBlind: getsOnlyEncrypted,
-      mayServe,
-      findProviders,
-      members: membersToAsk,
-      asksConnected: mayAsk,
-      ...openNetworkPorts,
-      clock,
-      log,
-    },
-    settings,
-  )
-
-  return { exchange, findHere, findProviders }
-}
-
-async function openPublishing(
-  { dht, network, tables, signer, clock, random, log, publicPins }: Ports,
-  settings: Settings,
-  membership: Membership,
-): Promise<Pick<Components, 'announcer' | 'ipns'> & { workers: Worker[] }> {
-  const common = { dht, signer, self: signer.self, clock, random, log }
-  const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath })
-
-  // In the open network, content and the IPNS name are announced again when the DHT's servers change. In a cluster,
-  // announcements depend on the members instead.
-  const watchServers = settings.private ? undefined : dht.watch
-  const followName = (signal: AbortSignal) => ipns.follow(signal)
-  const following = watchServers && { servers: watchServers, followName }
-  const cluster = settings.private ? { membership, network } : undefined
-  const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster })
-  const announcer = publicPins?.guard(baseAnnouncer) ?? baseAnnouncer
-
-  const reannouncers = announcer.follower ? [announcer.follower] : []
-  return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, ...reannouncers, ipns] }
 }

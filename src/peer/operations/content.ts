@@ -4,18 +4,15 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
-import * as commands from '../../advice/commands.ts'
 import type { Added, AddOptions, GetOptions, Got, Imported } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { codeOf } from '../../base/errors.ts'
 import { useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { addPath, addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
 import { importCar } from '../../content/files/read/car.ts'
-import { measureDag } from '../../content/files/read/dag.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { profileNamed } from '../../content/files/unixfs/profiles.ts'
 import { clearEarlier } from '../../content/files/write/earlier.ts'
@@ -42,6 +39,7 @@ import type { Ref } from '../../core/ref.ts'
 import type { LastSupplier } from '../../network/exchange/last-supplier.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
+import { OfflineContent } from './offline-content.ts'
 import { requireWritable } from './size-limit.ts'
 
 export interface Content extends BlockReader, AsyncDisposable {
@@ -144,6 +142,7 @@ export class OnlineContent implements Content {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true
+    // Tell the shortcut who has supplied this read, so that the next read can ask that peer first.
     if (this.#session) this.#shortcut?.lastSupplier.searched(this.#session.report())
 
     await this.#session?.[Symbol.asyncDispose]()
@@ -156,91 +155,6 @@ export class OnlineContent implements Content {
 
     this.#session ??= this.#openSession()
     return this.#session
-  }
-}
-
-/** Content that only the store can supply. A fetch merely makes sure that the store has the blocks, and leases them. */
-class OfflineContent implements Content {
-  readonly #store: BlockStore
-  readonly #lease: Lease
-  /** The caller asked for local blocks only, so a missing one needs no advice to start a peer. */
-  readonly #isOfflineByChoice: boolean
-
-  constructor(store: BlockStore, lease: Lease, { isOfflineByChoice }: { isOfflineByChoice: boolean }) {
-    this.#store = store
-    this.#lease = lease
-    this.#isOfflineByChoice = isOfflineByChoice
-  }
-
-  async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
-    try {
-      return await this.#store.get(cid, options)
-    } catch (error) {
-      if (this.#isOfflineByChoice || codeOf(error) !== 'NOT_FOUND') throw error
-
-      const why = `${cid} is not in this store, and no peer is running: start one with '${commands.start()}'`
-      throw new NodeError('NO_PEER', why, { cause: error })
-    }
-  }
-
-  fetchDag(root: CID, options?: DagOptions): Promise<void> {
-    return this.#leaseDags([root], options)
-  }
-
-  prefetch(root: CID, options?: DagOptions): Promise<void> {
-    return this.#leaseDags([root], options)
-  }
-
-  async fetchAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
-    const { isKept = true, onLeaf, copiesReferences, signal } = options
-    if (isKept) return await this.#leaseDags(roots, { copiesReferences, signal })
-
-    // The caller writes the bytes to a file itself, so the blocks are only handed to it, and need no lease.
-    for (const cid of roots) onLeaf?.(cid, await this.get(cid, { signal }))
-  }
-
-  report(): FetchReport {
-    return { blocks: 0, bytes: 0, sources: {} }
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {}
-
-  async #leaseDags(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
-    const { signal } = options
-    await using writer = this.#store.writer(this.#lease)
-    const reader = this.#leasingReader(writer, options)
-
-    // `measureDag` is called only to walk every block.
-    for (const root of roots) await measureDag(reader, root, { signal })
-    await writer.flush({ signal })
-  }
-
-  /**
-   * A reader for `measureDag` that leases each block that the walk passes. With `copiesReferences`, it also copies into
-   * the store the blocks that exist only in a user's file.
-   */
-  #leasingReader(writer: BlockWriter, { linksOf, copiesReferences }: DagOptions) {
-    /** Protects a block with the lease. False if the block first has to be written to the store. */
-    const tryLease = (cid: CID): boolean => {
-      const needsCopy = copiesReferences && this.#store.isReference?.(cid)
-      return !needsCopy && writer.touch(cid)
-    }
-
-    return {
-      get: async (cid: CID, options?: Abortable) => {
-        const isInStore = tryLease(cid)
-        const block = await this.get(cid, options)
-        if (!isInStore) await writer.put(block, options)
-        return block
-      },
-      sizeOf: (cid: CID) => {
-        const isInStore = tryLease(cid)
-        // A caller that gives `linksOf` reads the leaves itself, so they are not copied.
-        const mustCopy = !isInStore && !linksOf
-        // Without a size, the walk reads the leaf with `get`, which copies it.
-        return mustCopy ? undefined : this.#store.sizeOf(cid)
-      },
-    }
   }
 }
 
@@ -387,6 +301,7 @@ export async function writeContent(
     size: written.sizeBytes,
     seconds: (clock.monotonicMs() - startMs) / 1000,
     sources: content.report().sources,
+    // What was cleared is reported only if the caller has asked for the deletion.
     ...(deletesEarlier && cleared),
   }
 }

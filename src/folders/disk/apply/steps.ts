@@ -3,25 +3,24 @@
 //
 // `wanted` is the remote change, `entry` is the path's last known state in the index, and `diskStat` is its state now.
 // A replaced or deleted file is first "set aside": moved to a hidden place, where it is kept for a while (asides.ts).
+// A `path` is relative to the folder, and a `place` is absolute. A `Loss` is an attribute, such as the owner or the
+// mode, that could not be given to the new item.
 
 import type { CID } from 'multiformats/cid'
-import { logged, useFallback } from '../../../base/failures.ts'
+import { useFallback } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
-import { isTemporary } from '../../../content/files/write/temporary.ts'
-import { attributeFileBytes, isAttributeFile, isViewFile } from '../../ignore/system-files.ts'
-import { nameBeside, timeInName } from '../../map/conflict-names.ts'
 import type { Item, Loss, Wanted } from '../../types.ts'
 import { hasSameBytes, isRacy, ownersMode, stepTo, unappliedOf } from '../decide.ts'
 import { type Inspected, isInaccessible } from '../fs/inspected.ts'
-import { pathIn } from '../fs/inspector.ts'
 import { isDeep } from '../fs/path-checker.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { unverified } from '../holds/bit-rot.ts'
-import { type Aside, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import type { Aside, IndexChange, IndexEntry } from '../index/file-index.ts'
 import type { DiskParts } from '../parts.ts'
 import { noJournals, withJournal } from '../sqlite/databases.ts'
 import { hasDatabaseSize } from '../sqlite/journals.ts'
+import { isEmptySoon, putBeside, removeDirectory } from './clearing.ts'
 
 export interface Temporary {
   path: string
@@ -65,6 +64,7 @@ export class Steps {
       case 'none':
         return entry && !item ? [{ forget: path }, done(wanted)] : [done(wanted)]
 
+      // The path has a local change that no scan has seen.
       case 'scan':
         return await this.#overruleLocalChange(placement, place)
 
@@ -79,7 +79,7 @@ export class Steps {
 
       case 'put':
         // Rename the journals of a deleted database out of the way, or SQLite would apply them to the new one.
-        if (journals.paths.length > 0) await this.#putBeside(path, journals.paths)
+        if (journals.paths.length > 0) await putBeside(this.#deps, path, journals.paths)
         return await this.#fillVacantPath(placement, place)
     }
   }
@@ -100,7 +100,7 @@ export class Steps {
     // If a locally changed file was deleted remotely, keep it on disk and only remove its index entry.
     if (!item) return [{ forget: path }, done(wanted)]
 
-    if (diskStat) await this.#putBeside(path, [path, ...journals.paths])
+    if (diskStat) await putBeside(this.#deps, path, [path, ...journals.paths])
     return await this.#fillVacantPath(placement, place)
   }
 
@@ -114,8 +114,8 @@ export class Steps {
       return { forget: path }
     }
 
-    if (await this.#removeDirectory(path)) return { forget: path }
-    if (await this.#isEmptySoon(path)) throw notEmptyYet(path)
+    if (await removeDirectory(this.#deps, path)) return { forget: path }
+    if (await isEmptySoon(this.#deps, path)) throw notEmptyYet(path)
 
     // The directory was deleted remotely, but still contains ignored or unscanned files.
     return { entry: { ...entry!, tag: undefined } }
@@ -139,7 +139,7 @@ export class Steps {
     if (aside) {
       placement.asidePlace = await this.#setAside(placement, aside)
     } else {
-      const isRemoved = await this.#removeDirectory(path)
+      const isRemoved = await removeDirectory(this.#deps, path)
       if (!isRemoved) throw directoryInTheWay(path)
     }
     return await this.#fillVacantPath(placement, place, lost)
@@ -181,78 +181,6 @@ export class Steps {
     const changes: IndexChange[] = [{ entry }, done(wanted)]
     if (temporary?.aside) changes.push({ dropped: temporary.aside })
     return changes
-  }
-
-  /** Renames a local file and its journals to a name that is unused on this disk. */
-  async #putBeside(path: string, [first, ...rest]: readonly string[]): Promise<void> {
-    const { files, root, clock, random } = this.#deps
-
-    let suffix = `changed here, ${timeInName(clock.nowMs())}`
-    while (true) {
-      const beside = pathIn(parentOf(path), nameBeside(nameOf(path), suffix))
-      const move = (from: string): Promise<boolean> => {
-        const journalSuffix = from.slice(path.length)
-        return files.move(root.at(from), root.at(beside + journalSuffix))
-      }
-
-      if (await move(first!)) {
-        for (const journal of rest) await move(journal)
-        return
-      }
-
-      suffix += ` ${Buffer.from(random.bytes(2)).toString('hex')}`
-    }
-  }
-
-  /**
-   * Removes a directory; false if it is not empty. A file manager's view settings are deleted with it, or every
-   * directory that was ever opened would stay.
-   */
-  async #removeDirectory(path: string): Promise<boolean> {
-    const { files, root } = this.#deps
-    if (await files.removeFolder(root.at(path))) return true
-
-    const { names } = await files.list(root.at(path)).catch(() => ({ names: [] }))
-    if (names.length === 0 || !(await this.#areDisposable(path, names))) return false
-
-    for (const name of names) {
-      const place = root.at(pathIn(path, name))
-      await files.remove(place).catch(logged(this.#deps.log, 'delete the view settings of a directory'))
-    }
-    return await files.removeFolder(root.at(path))
-  }
-
-  /** True if a directory's remaining entries are only view settings and the `._` attribute files of deleted files. */
-  async #areDisposable(directory: string, names: readonly string[]): Promise<boolean> {
-    const { exclusions, files, root, state } = this.#deps
-    const isUnsharedSystemFile = (path: string): boolean =>
-      exclusions.isSystemFile(path, false) && !exclusions.matchesRule(path, false)
-    if (!names.every((name) => isUnsharedSystemFile(pathIn(directory, name)))) return false
-
-    const others = names.filter((name) => !isViewFile(name))
-    for (const name of others) {
-      if (!name.startsWith('._')) return false
-
-      const place = root.at(pathIn(directory, name))
-      const hasOnlyAttributes = await files.read(place, attributeFileBytes).then(isAttributeFile, () => false)
-      if (!hasOnlyAttributes) return false
-    }
-
-    if (others.length === 0) return true
-
-    // Keep the attribute files if the directory was moved, since they will follow it.
-    const located = await state.locateDirectories?.([directory])
-    return !located?.has(directory)
-  }
-
-  /** True if a directory contains only temporary files and paths that are queued for removal. */
-  async #isEmptySoon(path: string): Promise<boolean> {
-    const { inspector, index } = this.#deps
-    const { names } = await inspector.list(path).catch(() => ({ names: [] }))
-
-    const isRemoval = (wanted: Wanted | undefined) => wanted !== undefined && wanted.item === undefined
-    const staying = names.filter((name) => !isTemporary(name) && !isRemoval(index.wanted(pathIn(path, name))))
-    return staying.length === 0 || (await this.#areDisposable(path, staying))
   }
 
   /** Creates the item at its vacant path, and returns its stat. Throws FILE_CHANGED if something else is there. */
@@ -309,18 +237,18 @@ export class Steps {
     if (item.type === 'folder' || journals.paths.length > 0) return false
     if (volume.remote || !volume.stableInodes) return false
 
-    // Stage the new item: move it to the set-aside location. `staged` is undefined if that has failed.
-    const source = temporary?.path ?? places.beside(aside)
-    if (item.type === 'link') await this.#makeLink(item.cid, path, source)
-    const staged = await places.moveFrom(source, aside).catch(useFallback)
-    const newItemPlace = staged ?? source
+    // Stage the new item: move it to the set-aside location. `stagedPlace` is undefined if that has failed.
+    const originalPlace = temporary?.path ?? places.beside(aside)
+    if (item.type === 'link') await this.#makeLink(item.cid, path, originalPlace)
+    const stagedPlace = await places.moveFrom(originalPlace, aside).catch(useFallback)
+    const newItemPlace = stagedPlace ?? originalPlace
     const statBefore = await files.stat(newItemPlace)
 
     try {
-      if (staged === undefined) return false
-      if (!(await this.#swapIn(placement, aside, staged))) return false
+      if (stagedPlace === undefined) return false
+      if (!(await this.#swapIn(placement, aside, stagedPlace))) return false
 
-      placement.asidePlace = staged
+      placement.asidePlace = stagedPlace
       placement.isMoved = temporary !== undefined
       return true
     } finally {
@@ -330,8 +258,9 @@ export class Steps {
         // has written to it meanwhile, leave it there, and it becomes a conflict copy.
         const statAfter = await files.stat(newItemPlace)
         const isUnchanged = statBefore && statAfter && hasSameBytes(statBefore, statAfter)
-        if (isUnchanged && staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
-        if (isUnchanged && !temporary) await files.remove(source)
+        if (isUnchanged && stagedPlace !== undefined)
+          await files.rename(stagedPlace, originalPlace).then(() => places.vacated(stagedPlace))
+        if (isUnchanged && !temporary) await files.remove(originalPlace)
       }
     }
   }

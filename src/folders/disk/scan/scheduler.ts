@@ -13,10 +13,11 @@ import { folderLimits } from '../../limits.ts'
 import { isAsidePath } from '../apply/aside-places.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import { quietPauseMs, type ScanCost, scanPauseMs, type WatcherCoverage } from './intervals.ts'
+import { quietPauseMs, type ScanCost, scanPauseMs } from './intervals.ts'
 import type { Scanner } from './scanner.ts'
 import { UnseenWrites } from './unseen-writes.ts'
 import type { WatchQueue } from './watch-queue.ts'
+import { WatcherTrust } from './watcher-trust.ts'
 
 interface ScanSchedulerDeps extends DiskParts {
   scanner: Scanner
@@ -54,17 +55,7 @@ export class ScanScheduler {
   /** The cost and the start of the last full scan. */
   last: (ScanCost & { atMs: number }) | undefined
   #scannedAtMs = Number.NEGATIVE_INFINITY
-  /**
-   * `activity.parentEvents` when the last scan began. It counts sleeps, periodic checks, mounts and watcher overflows.
-   */
-  #systemEventsAtScan: number | undefined
-  /**
-   * The monotonic time until which the watcher is not relied on. Set when a scan finds a change that the watcher
-   * missed, such as a write through a hard link or a memory map.
-   */
-  #distrustedUntilMs = Number.NEGATIVE_INFINITY
-  /** The number of watcher events before the last scan began. */
-  #watcherEventsAtScan = 0
+  readonly #trust: WatcherTrust
   /** The puller may write although the first scan has not ended. */
   #mayWriteEarly = false
   /** Counts the calls of `restart`, so that a pass notices one that came while it ran. */
@@ -74,6 +65,7 @@ export class ScanScheduler {
 
   constructor(deps: ScanSchedulerDeps) {
     this.#deps = deps
+    this.#trust = new WatcherTrust(deps)
     this.#unseenWrites = new UnseenWrites({ ...deps, onChanged: (path) => deps.watchQueue.suspect(path) })
   }
 
@@ -97,9 +89,7 @@ export class ScanScheduler {
 
   /** True if nothing suggests that the watcher has missed a change. */
   get #seemsWatcherComplete(): boolean {
-    const { activity, clock } = this.#deps
-    if (!activity || !this.isScanned || activity.parentEvents !== this.#systemEventsAtScan) return false
-    return this.#coverage === 'full' && clock.monotonicMs() >= this.#distrustedUntilMs
+    return this.isScanned && this.#trust.seemsComplete
   }
 
   /** Makes the next pass scan the whole folder. */
@@ -138,8 +128,11 @@ export class ScanScheduler {
     const makeWay = this.#makeWayFor(signal)
     const beganMs = clock.monotonicMs()
 
+    const hasDeletionSettled = () => beganMs >= deletions.settlesAtMs
+
     // Without a watcher, only a scan shows whether a deletion has ended.
-    if (beganMs >= deletions.settlesAtMs && this.#coverage !== 'full') this.requestScan()
+    if (hasDeletionSettled() && this.#trust.coverage !== 'full') this.requestScan()
+
     const isScanDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
 
     // A directory must be watched before it is scanned.
@@ -159,7 +152,7 @@ export class ScanScheduler {
     }
 
     // Share a delayed mass deletion once it has ended.
-    if (beganMs >= deletions.settlesAtMs) {
+    if (hasDeletionSettled()) {
       await deletions.share((paths) => scanner.checkHeld(paths, { signal }))
       // Read the rules again, since the rules of a deleted ignore file applied only until the deletions had settled.
       await exclusions.read({ signal })
@@ -178,8 +171,7 @@ export class ScanScheduler {
     const { clock, watchQueue, scanner, exclusions, damage, turns, onChecked } = this.#deps
     const reportedBefore = scanner.reported
     exclusions.needsScan = false
-    this.#watcherEventsAtScan = eventsBefore
-    this.#systemEventsAtScan = this.#deps.activity?.parentEvents
+    this.#trust.noteScanStart(eventsBefore)
 
     const atMs = clock.nowMs()
     const cost = await scanner.scan({ signal, makeWay, checksStorage: !this.isScanned })
@@ -190,10 +182,11 @@ export class ScanScheduler {
 
     // If a routine scan finds a change although the watcher reported nothing, the watcher is unreliable here.
     const hasFoundUnwatchedChange = isRoutine && scanner.reported > reportedBefore && watchQueue.events === eventsBefore
-    if (hasFoundUnwatchedChange) this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
+    if (hasFoundUnwatchedChange) this.#trust.distrustFrom(this.#scannedAtMs)
 
     await turns.run(() => damage.settle())
-    this.isScanned = restartsBefore === this.#restartCount
+    const wasRestarted = this.#restartCount !== restartsBefore
+    this.isScanned = !wasRestarted
     onChecked()
   }
 
@@ -203,7 +196,8 @@ export class ScanScheduler {
 
     const untilMs = (atMs: number): number => Math.max(0, Math.ceil(atMs - clock.monotonicMs()))
     const nextScanAtMs = this.#scannedAtMs + this.#scanEveryMs
-    return Math.min(untilMs(nextScanAtMs), untilMs(deletions.settlesAtMs), folderLimits.rootMs)
+    const untilDirectoryCheckMs = folderLimits.rootMs
+    return Math.min(untilMs(nextScanAtMs), untilMs(deletions.settlesAtMs), untilDirectoryCheckMs)
   }
 
   /** Checks the paths that the watcher has queued, and with `withBusy` those that were still being written. */
@@ -266,15 +260,8 @@ export class ScanScheduler {
   get #scanEveryMs(): number {
     if (this.reliesOnWatcher) return times.batchEveryMs
 
-    const isQuiet = this.#seemsWatcherComplete && this.#deps.watchQueue.events === this.#watcherEventsAtScan
+    const isQuiet = this.#seemsWatcherComplete && !this.#trust.hasEventsSinceScan
     if (isQuiet) return quietPauseMs(this.last!)
-    return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#coverage)
-  }
-
-  /** Which changes the watcher can see at all. On a network volume it misses those made by other machines. */
-  get #coverage(): WatcherCoverage {
-    const { volumes, watchQueue } = this.#deps
-    if (!watchQueue.isOn) return 'none'
-    return volumes.all.some(({ remote }) => remote) ? 'partial' : 'full'
+    return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#trust.coverage)
   }
 }

@@ -15,6 +15,9 @@ interface UnseenWritesDeps extends Pick<DiskParts, 'files' | 'index' | 'root'> {
   onChanged: (path: string) => void
 }
 
+/** A folder with at most this many files is *small*, and is checked completely in every round. */
+const smallFilesMax = diskLimits.promptFilesMax
+
 export class UnseenWrites {
   readonly #deps: UnseenWritesDeps
   /** The last path of the previous round, if that did not reach the end. */
@@ -29,9 +32,9 @@ export class UnseenWrites {
   #isLarge = false
   /** The number of files checked since the rounds last started from the first path. */
   #checkedInCycle = 0
-  /** The number of rounds that had to read from the device. */
+  /** The number of *cold* rounds: those that missed the kernel's cache, and had to read from the device. */
   #coldRounds = 0
-  /** The number of rounds since the last one of those. */
+  /** The number of rounds since the last cold one. */
   #warmRounds = 0
   /** The process's count of device reads at the end of the previous round. */
   #readsAfterRound: number | undefined
@@ -46,7 +49,7 @@ export class UnseenWrites {
 
   /** Resumes the rounds after a full scan, which has brought the attributes back into the kernel's cache. */
   afterScan(fileCount: number): void {
-    this.#isLarge = fileCount > diskLimits.promptFilesMax
+    this.#isLarge = fileCount > smallFilesMax
     this.#coldRounds = 0
     this.#reported.clear()
   }
@@ -66,13 +69,20 @@ export class UnseenWrites {
     await this.#check(options)
     this.#readsAfterRound = files.deviceReads?.()
 
-    if (wasQuiet && this.#readsAfterRound !== readsBefore) {
-      this.#coldRounds++
-      this.#warmRounds = 0
-    } else {
-      this.#warmRounds++
-      if (this.#warmRounds >= diskLimits.warmRoundsLeast) this.#coldRounds = 0
-    }
+    const isCold = wasQuiet && this.#readsAfterRound !== readsBefore
+    if (isCold) this.#noteColdRound()
+    else this.#noteWarmRound()
+  }
+
+  #noteColdRound(): void {
+    this.#coldRounds++
+    this.#warmRounds = 0
+  }
+
+  /** A long series of warm rounds cancels the cold ones before it. */
+  #noteWarmRound(): void {
+    this.#warmRounds++
+    if (this.#warmRounds >= diskLimits.warmRoundsLeast) this.#coldRounds = 0
   }
 
   async #check(options: Abortable): Promise<void> {
@@ -82,8 +92,8 @@ export class UnseenWrites {
       : []
     if (recentEntries.length > 0) await this.#compare(recentEntries, options)
 
-    // In a small folder, one file more than the limit shows that it has become large.
-    const limit = this.#isLarge ? diskLimits.sliceFiles : diskLimits.promptFilesMax + 1
+    // Ask for one file more than a small folder can have, to notice when it has become large.
+    const limit = this.#isLarge ? diskLimits.sliceFiles : smallFilesMax + 1
     const entries = index.all(this.#after).filter(({ stat }) => stat.kind === 'file')
     let checked = 0
     for (const group of chunksOf(entries.take(limit), statsAtOnce)) {
@@ -94,7 +104,7 @@ export class UnseenWrites {
     }
 
     const hasReachedEnd = checked < limit
-    this.#isLarge = !hasReachedEnd || this.#checkedInCycle > diskLimits.promptFilesMax
+    this.#isLarge = !hasReachedEnd || this.#checkedInCycle > smallFilesMax
     if (hasReachedEnd) {
       this.#after = undefined
       this.#checkedInCycle = 0
@@ -108,7 +118,9 @@ export class UnseenWrites {
 
     for (const [at, { path, stat }] of entries.entries()) {
       const diskStat = found[at]
-      if (!diskStat || diskStat instanceof Error || isSameStat({ ...stat, journal: undefined }, diskStat)) {
+      // The index adds a fingerprint of a database's journal to its stat. A plain stat from the disk has none.
+      const indexedStat = { ...stat, journal: undefined }
+      if (!diskStat || diskStat instanceof Error || isSameStat(indexedStat, diskStat)) {
         this.#reported.delete(path)
       } else if (!isSameStat(this.#reported.get(path), diskStat)) {
         this.#reported.set(path, diskStat)

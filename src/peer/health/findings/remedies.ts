@@ -37,7 +37,7 @@ const offSiteActions: Partial<Record<OffSiteLack['cause'], Remedy['action']>> = 
   away: 'start',
 }
 
-/** The remedy for each cause of a finding. sentences.ts has the sentence that says what each cause means. */
+/** The remedy for each cause of a finding. causes.ts says what each cause means. */
 const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Advice | undefined } = {
   excluded: ({ trouble }) => ({ action: 'rejoin', text: trouble.mend }),
   unmet: () => ({
@@ -171,17 +171,24 @@ function forSingle(
 ): Advice {
   if (copies.is === 'awaited' || facts.isStorerAway) return startMachines
 
-  // A member with a capacity of 0 can still hold a copy, by opening the folder. A storage machine cannot open folders,
-  // but if the folder is lean or partial here (`sparse`), this machine itself can keep all of it.
-  const hasMemberWithoutCapacity = Boolean(facts.withoutCapacity?.length)
-  const wouldOpeningHelp = hasMemberWithoutCapacity && (cause === 'sparse' || !facts.isOnlyReader)
   const tooFewOfferSpace = facts.machines < 2
-  if (tooFewOfferSpace && !wouldOpeningHelp) return forTooFew(facts)
+  if (tooFewOfferSpace && !couldKeepWhole(cause, facts)) return forTooFew(facts)
 
   return {
     action: 'keepWhole',
     text: `${inviteText}, or keep the whole folder on one more machine: open it there without --lean or --only, or run '${commands.folderSelectAll(folder)}' and '${commands.folderSetNoLean(folder)}'`,
   }
+}
+
+/** Whether a member that offers no space could still hold a copy of a folder, by keeping all of it. */
+function couldKeepWhole(cause: Cause, { withoutCapacity, isOnlyReader }: SafetyFacts): boolean {
+  if (!withoutCapacity?.length) return false
+
+  // `sparse`: the folder is lean or partial here, so this machine itself could keep all of it.
+  if (cause === 'sparse') return true
+
+  // Another member could open the folder, unless all others are storage machines, which cannot open folders.
+  return !isOnlyReader
 }
 
 /** For a cluster in which too few machines store copies. A capacity of 0 is usually deliberate, so it is named last. */

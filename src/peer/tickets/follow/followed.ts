@@ -8,7 +8,7 @@ import type { Got } from '../../../api/content.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { FilesError } from '../../../content/files/errors.ts'
-import { describe, makeFolders, readSmall, syncPath } from '../../../content/files/system/disk.ts'
+import { makeFolders, readSmall, describe as statIfExists, syncPath } from '../../../content/files/system/disk.ts'
 import { followDirectory, writeWhole } from '../../../content/files/write/temporary.ts'
 import { cid, count, list, map, maybe, message, type TypeOf, text } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -45,7 +45,13 @@ const rows = message(followRow, {
   refuse: (what) => new NodeError('HOME_INVALID', `the state of a followed directory has ${what}`),
 })
 
-type UpdateOptions = LongOptions & { repairs?: boolean }
+/** The `bases` of a directory that has not been updated yet: one version without any files. */
+const initialBases = [undefined]
+
+interface UpdateOptions extends LongOptions {
+  /** Also looks at the paths that have not changed, and brings back those that are missing. */
+  repairs?: boolean
+}
 
 export class Followed {
   readonly #deps: GuestDeps
@@ -58,7 +64,8 @@ export class Followed {
 
   /** Undefined if the directory is not followed. */
   async row(): Promise<FollowRow | undefined> {
-    return (await describe(this.#rowPath)) && rows.decode(await readSmall(this.#rowPath, rowBytesMax))
+    if (!(await statIfExists(this.#rowPath))) return undefined
+    return rows.decode(await readSmall(this.#rowPath, rowBytesMax))
   }
 
   async begin(given: Omit<FollowRow, 'bases' | 'updatedMs'>, options: Abortable): Promise<void> {
@@ -66,10 +73,10 @@ export class Followed {
     // The marker is potluck's own directory inside the followed one. If it is gone, so is what was written before.
     const marker = join(given.path, followDirectory)
     const earlier = await this.row()
-    const continues = earlier?.source === given.source && (await describe(marker)) !== undefined
+    const continues = earlier?.source === given.source && (await statIfExists(marker)) !== undefined
 
     await makeFolders(given.path)
-    const row = continues ? { ...earlier, ...given } : { ...given, bases: [undefined], updatedMs: undefined }
+    const row = continues ? { ...earlier, ...given } : { ...given, bases: initialBases, updatedMs: undefined }
     await this.#save(row)
     await makeFolders(marker)
   }
@@ -78,12 +85,14 @@ export class Followed {
   async update(options: UpdateOptions): Promise<Got | undefined> {
     const { path, ticket, password, bases } = await this.#needRow()
     const marker = join(path, followDirectory)
-    if (!(await describe(marker))?.isDirectory())
+    if (!(await statIfExists(marker))?.isDirectory())
       throw new FilesError('NOT_FOUND_PATH', `'${marker}' is missing: mount its disk, or follow the ticket again`)
 
+    // Connect to the link's owner. `shown.root` is the version that the link has now.
     using visit = new Visit(this.#deps, ticket, password)
     const { dialog, shown } = await visit.look(options)
-    if (!options.repairs && bases.every((base) => shown.root.equals(base))) return undefined
+    const isUpToDate = bases.every((base) => shown.root.equals(base))
+    if (isUpToDate && !options.repairs) return undefined
 
     await using guestStore = await openGuestStore(this.#deps, this.#directory, options)
     // Another process may have changed it before the lock was taken.
@@ -128,20 +137,24 @@ export class Followed {
 
     await download.requireOfferedType()
 
-    // Find out what differs from the earlier versions, and download it into a staging directory.
+    // `originals` lists the files that this machine had before the owner did. They never go to the trash.
     const originals = new Originals(store.table('originals'))
-    const versions = { top: path, stored: store.readable, content, originals, repairs, signal }
-    const changes = await Array.fromAsync(changesBelow(versions, [], row.bases, root))
-    const size = await stageChanges({ store, pieces, download, random, onProgress }, versions, changes)
+    const context = { top: path, stored: store.readable, content, originals, repairs, signal }
+
+    // Find out what differs from the earlier versions, and download it into a staging directory.
+    const topLevel: string[] = []
+    const changes = await Array.fromAsync(changesBelow(context, topLevel, row.bases, root))
+    const size = await stageChanges({ store, pieces, download, random, onProgress }, context, changes)
 
     // From here on the directory may have files of the new version, which a later update must recognize. So store the
     // version's root block, and add it to the bases, before any file changes.
-    await content.fetchDag(root, { signal, linksOf: () => [] })
+    const rootOnly = { signal, linksOf: () => [] }
+    await content.fetchDag(root, rootOnly)
     await originals.save()
     await store.pins.keep(versionPrefix + root, root)
     await this.#save({ ...row, bases: withBase(row.bases, root) })
 
-    const setAside = await applyChanges(versions, changes, clock.nowMs())
+    const setAside = await applyChanges(context, changes, clock.nowMs())
     await this.#save({ ...row, bases: [root], updatedMs: Math.floor(clock.nowMs()) })
 
     // The directory now has only the new version, so drop what was kept for the earlier ones.

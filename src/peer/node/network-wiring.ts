@@ -1,0 +1,115 @@
+// The part of assemble.ts that wires the block exchange and routing. Fetching finds and transfers content, and
+// publishing announces this peer's content and its IPNS name.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Worker } from '../../base/worker.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+import type { PinsDeps } from '../../content/pins/ports.ts'
+import { membersOnly } from '../../core/members-only.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { BlockStore, Dht, FindProviders, HttpsGet, LinksOf, Membership, Table } from '../../core/ports.ts'
+import { type Exchange, type ExchangeOptions, openExchange } from '../../network/exchange/exchange.ts'
+import { type Announcer, openAnnouncer } from '../../network/routing/announcer.ts'
+import { providerSearch } from '../../network/routing/find.ts'
+import type { HubIndex } from '../../network/routing/hub-index.ts'
+import { Ipns } from '../../network/routing/ipns.ts'
+import type { ClusterComponents, ClusterPorts } from './cluster.ts'
+import type { PublicPins } from './public-pins.ts'
+
+/** The part of `Ports` (assemble.ts) that is used here. */
+interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'signer' | 'clock' | 'random' | 'log'> {
+  dht: Dht
+  store: PinsDeps['store']
+  tables: { announcements: Table; ipns: Table }
+  linksOf: LinksOf
+  hubs?: HubIndex
+  https?: HttpsGet
+  publicPins?: PublicPins | undefined
+}
+
+type NetworkSettings = ExchangeOptions & { private: boolean }
+
+interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pick<Pins, 'holders'> {
+  blocksToServe: BlockStore
+}
+
+async function* noHolders() {}
+
+// The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
+// exchange's connected peers and the pins, which fetch through the exchange.
+export async function openFetching(
+  ports: NetworkPorts,
+  settings: NetworkSettings,
+  { members, ledger, blocksToServe, holders }: FetchingDeps,
+): Promise<{ exchange: Exchange; findHere: FindProviders; findProviders: FindProviders }> {
+  const { network, admission, dht, store, linksOf, clock, log } = ports
+  const exchangeNetwork = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
+  const mayServe = ports.publicPins?.hasBlock
+
+  const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
+  const search = { self: network.self, network, store, dht, holders, askConnected, clock, log }
+
+  // `findHere` answers the queries of other peers, so it must not reveal content that this peer does not serve.
+  const searchForOthers = mayServe ? { ...search, store: { has: mayServe }, holders: noHolders } : search
+  const findHere = providerSearch(searchForOthers)
+  const findProviders = providerSearch({ ...search, hubs: ports.hubs })
+
+  // Members answer only other members, so a hub that asked them would only time out.
+  const mayAsk = () => !settings.private || members.standing === 'member'
+  const membersToAsk = () => {
+    if (!mayAsk()) return []
+    return members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
+  }
+
+  // Check the role for each request, because a stream stays open when its peer loses its role.
+  const getsOnlyEncrypted = (peer: PeerId): boolean => {
+    if (!ledger.hasRoles) return false
+
+    const role = ledger.roleOf(peer)
+    return role === undefined || role === 'storage'
+  }
+
+  const openNetworkPorts = settings.private ? {} : { https: ports.https, findAddresses: dht.findAddresses?.bind(dht) }
+  const exchange: Exchange = await openExchange(
+    {
+      network: exchangeNetwork,
+      store: blocksToServe,
+      linksOf,
+      isBlind: getsOnlyEncrypted,
+      mayServe,
+      findProviders,
+      members: membersToAsk,
+      asksConnected: mayAsk,
+      ...openNetworkPorts,
+      clock,
+      log,
+    },
+    settings,
+  )
+
+  return { exchange, findHere, findProviders }
+}
+
+export async function openPublishing(
+  { dht, network, tables, signer, clock, random, log, publicPins }: NetworkPorts,
+  settings: NetworkSettings,
+  membership: Membership,
+): Promise<{ announcer: Announcer; ipns: Ipns; workers: Worker[] }> {
+  const common = { dht, signer, self: signer.self, clock, random, log }
+  const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath })
+
+  // In the open network, content and the IPNS name are announced again when the DHT's servers change. In a cluster,
+  // announcements depend on the members instead.
+  const watchServers = settings.private ? undefined : dht.watch
+  const followName = (signal: AbortSignal) => ipns.follow(signal)
+  const following = watchServers && { servers: watchServers, followName }
+  const cluster = settings.private ? { membership, network } : undefined
+  const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster })
+  const announcer = publicPins?.guard(baseAnnouncer) ?? baseAnnouncer
+
+  const workers: Worker[] = [announcer.worker, announcer.newRoots]
+  if (announcer.follower) workers.push(announcer.follower)
+  workers.push(ipns)
+  return { announcer, ipns, workers }
+}
