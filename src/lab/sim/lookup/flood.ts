@@ -5,6 +5,10 @@ import { copies, type LookupResult, type LookupWorld, type Method } from './worl
 /** The number of nodes to which a node forwards a query. */
 export const neighbours = 8
 
+/** Distinguishes the draws of nodes from other calls of `population.chance`. */
+const nodeDrawSalt = 5
+const chunkSizeMax = 2 ** 16
+
 /** A query on its way through the network. */
 interface Query {
   asker: number
@@ -37,11 +41,11 @@ export class Flood implements Method {
     const query = { asker, holders, visited, result }
     let frontier: Uint32Array[] = [Uint32Array.of(asker)]
     for (let hops = 1; frontier.length > 0; hops++) {
-      const reached = new ChunkedList(Math.min(population.size, 2 ** 16))
+      const reached = new ChunkedList(Math.min(population.size, chunkSizeMax))
       for (const chunk of frontier) {
         for (const node of chunk) this.#forward(query, node, hops, reached)
       }
-      frontier = reached.parts()
+      frontier = reached.chunks()
     }
     return result
   }
@@ -70,12 +74,18 @@ export class Flood implements Method {
     result.isFound = true
     result.hops = hops
     result.messages += hops
+
+    // The path is not recorded. `asker + hop` is an arbitrary node, which gives each hop a round-trip time of its own.
     for (let hop = 0; hop < hops; hop++) result.tookMs += this.#world.roundTripMs(asker + hop, holder)
   }
 
-  /** A pseudorandom node that is always the same for these arguments. This stands in for stored neighbour lists. */
-  #pickNode(node: number, which: number): number {
-    return Math.floor(this.#world.population.chance(node, which, 5) * this.#world.population.size)
+  /**
+   * A pseudorandom node that is always the same for these arguments, so that no lists have to be stored. The first
+   * `copies` draws give the holders of a key, and the later ones the neighbours of a node.
+   */
+  #pickNode(keyOrNode: number, draw: number): number {
+    const { population } = this.#world
+    return Math.floor(population.chance(keyOrNode, draw, nodeDrawSalt) * population.size)
   }
 }
 
@@ -99,25 +109,25 @@ class NodeSet {
 /** A list of nodes, stored in chunks so that growing it needs no copy. */
 class ChunkedList {
   readonly #full: Uint32Array[] = []
-  readonly #partSize: number
-  #part: Uint32Array
+  readonly #chunkSize: number
+  #chunk: Uint32Array
   #used = 0
 
-  constructor(partSize: number) {
-    this.#partSize = partSize
-    this.#part = new Uint32Array(partSize)
+  constructor(chunkSize: number) {
+    this.#chunkSize = chunkSize
+    this.#chunk = new Uint32Array(chunkSize)
   }
 
   add(node: number): void {
-    if (this.#used === this.#partSize) {
-      this.#full.push(this.#part)
-      this.#part = new Uint32Array(this.#partSize)
+    if (this.#used === this.#chunkSize) {
+      this.#full.push(this.#chunk)
+      this.#chunk = new Uint32Array(this.#chunkSize)
       this.#used = 0
     }
-    this.#part[this.#used++] = node
+    this.#chunk[this.#used++] = node
   }
 
-  parts(): Uint32Array[] {
-    return this.#used === 0 ? this.#full : [...this.#full, this.#part.subarray(0, this.#used)]
+  chunks(): Uint32Array[] {
+    return this.#used === 0 ? this.#full : [...this.#full, this.#chunk.subarray(0, this.#used)]
   }
 }

@@ -4,10 +4,9 @@
 //
 // A lean machine keeps a folder only as files, without a second copy in its store. The `ledger` knows which disks hold
 // a block and which faults have hit it. `claims` remembers how many copies each status has promised.
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import type { PinInfo, Replication } from '../../../api/pins.ts'
-import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/pin.ts'
-import { type Block, codecs, keyOfBlock } from '../../../core/block.ts'
+import { keyOfBlock } from '../../../core/block.ts'
 import { machineOf } from '../../../folders/map/entries.ts'
 import { includes } from '../../../folders/map/join.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
@@ -16,19 +15,10 @@ import type { FileEntry } from '../peer/dags.ts'
 import { groupBytes, type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import { pick } from '../random.ts'
+import { BlockChecks, checkers } from './block-checks.ts'
 import { ownerOf } from './claims.ts'
+import { StoreChecks } from './store-checks.ts'
 import { type Pinned, type PoolWorkload, poolFolder } from './workload.ts'
-
-const checkers = {
-  same: 'all have the same state',
-  written: 'directories follow the state',
-  kept: 'nothing is lost without a fault',
-  safe: 'what was safe survives fewer faults than it had copies',
-  copies: 'what exists gets its copies',
-  lost: 'status names what is gone',
-  removed: 'removed content leaves all stores',
-  capacity: 'capacity is respected',
-} as const
 
 /** The name under which the report counts the cases of `checkers.lost` in which content really was lost. */
 const realLossCounter = `${checkers.lost}, when something is`
@@ -42,6 +32,7 @@ export class PoolEnding {
   readonly #judged: Judged
   readonly #deps: Stage & Pick<PoolWorkload, 'machines' | 'dags' | 'claims'> & { workload: PoolWorkload }
   readonly #members: Peer[]
+  readonly #blocks: BlockChecks
   /** The keys of the blocks that the folder needs. */
   readonly #folderBlockKeys = new Set<string>()
   /** By block key, the blocks that the folder or a pin needs. */
@@ -52,6 +43,7 @@ export class PoolEnding {
     this.#deps = { ...stage, machines, dags, claims, workload }
     this.#judged = judged
     this.#members = stage.ledger.members()
+    this.#blocks = new BlockChecks(workload, judged)
     for (const checker of Object.values(checkers)) judged.add(checker, 0)
   }
 
@@ -61,13 +53,16 @@ export class PoolEnding {
     workload.kept = []
     workload.readable = []
 
-    const [isFolderKnown] = await Promise.all([
-      this.#checkFolder(),
-      ...workload.pinned.map((dag) => this.#checkPin(dag)),
-    ])
+    // These checks also collect the blocks that are still needed.
+    const folderCheck = this.#checkFolder()
+    const pinChecks = workload.pinned.map((dag) => this.#checkPin(dag))
+    const [isFolderKnown] = await Promise.all([folderCheck, ...pinChecks])
 
     // The stores can be checked only if all needed blocks are known. A run with `shape.pins` has no folder.
-    if (isFolderKnown || this.#deps.shape.pins) this.#checkStores()
+    if (isFolderKnown || this.#deps.shape.pins) {
+      const needed = { blocks: this.#neededBlocks, folderKeys: this.#folderBlockKeys }
+      new StoreChecks(workload, this.#judged, { members: this.#members, needed }).run()
+    }
   }
 
   #check(checker: keyof typeof checkers, isSatisfied: boolean, sentence: () => string): void {
@@ -90,12 +85,17 @@ export class PoolEnding {
       this.#neededBlocks.set(keyOfBlock(cid), cid)
     }
 
+    // The final state must include every state that had proven copies.
     for (const [name, cid] of claims.states) {
       const earlier = dags.stateAt(cid)
-      if (earlier && !includes(state, earlier)) this.#checkLoss(name, cid, { what: 'a state', wasStored: true })
+      if (earlier && !includes(state, earlier)) this.#blocks.checkLoss(name, cid, { what: 'a state', wasStored: true })
     }
 
-    const lostFiles = files.filter((file) => !this.#checkFileSurvived(file))
+    const lostFiles: FileEntry[] = []
+    for (const file of files) {
+      if (!this.#checkFileSurvived(file)) lostFiles.push(file)
+    }
+
     const readable = files.filter((file) => file.isCurrent && !lostFiles.includes(file))
     workload.readable.push(...readable.map(({ cid }) => cid))
 
@@ -119,7 +119,7 @@ export class PoolEnding {
   }
 
   /**
-   * Like `#checkSurvived`, for a file. Its content may never have been in any store if its writer was lean, or
+   * Like `checkSurvived`, for a file. Its content may never have been in any store if its writer was lean, or
    * copied or moved it without reading it.
    */
   #checkFileSurvived(file: FileEntry): boolean {
@@ -127,20 +127,20 @@ export class PoolEnding {
     const writer = machineOf(file.dot)
     const isBlind = file.isCopy || workload.movedBlindly.has(`${writer} ${file.path}`)
     const wasStored = !isBlind && !machines.get(writer).wasLean
-    return this.#checkSurvived(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
+    return this.#blocks.checkSurvived(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
   }
 
   /** Returns true if the folder must be reported as safe: no block is lost, and enough members can keep it. */
   #checkFolderCopies(blocks: readonly CID[], wanted: number): boolean {
     const { ledger } = this.#deps
     const keeps = (peer: Peer) => folderAt(peer)?.state.roots.keeps
-    const wholeKeepers = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
+    const wholeKeepers = this.#members.filter((peer) => keeps(peer) === 'all' && !programOf(peer).isLeaving)
     const membersWithRoom = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
     const able = [...wholeKeepers, ...membersWithRoom]
 
-    this.#checkCopies('the folder', blocks, { wanted, able })
+    this.#blocks.checkCopies('the folder', blocks, { wanted, able })
     // A machine that keeps the whole folder must have every block, however many copies there are elsewhere.
-    this.#checkCopies('the folder', blocks, { wanted: this.#members.length, able: wholeKeepers })
+    this.#blocks.checkCopies('the folder', blocks, { wanted: this.#members.length, able: wholeKeepers })
 
     const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
     return isComplete && new Set(able).size >= wanted
@@ -193,13 +193,13 @@ export class PoolEnding {
     const mayHaveEnded = dag.removals.length > 0 || mayExpire
     const wasStored = wasPinned && !mayHaveEnded
     if (!info) {
-      if (wasStored) this.#checkLoss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored })
+      if (wasStored) this.#blocks.checkLoss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored })
       return
     }
 
     workload.kept.push({ dag, wanted: info.copies })
     for (const cid of cids) this.#neededBlocks.set(keyOfBlock(cid), cid)
-    const exists = this.#checkSurvived(dag.name, cids, { what: dag.name, wasStored })
+    const exists = this.#blocks.checkSurvived(dag.name, cids, { what: dag.name, wasStored })
 
     const losses = await programOf(peer).components.pins.losses(dag.root)
     const absent = (await losses?.absent(cids)) ?? []
@@ -227,56 +227,11 @@ export class PoolEnding {
     const able = this.#members.filter(
       (member) => this.#hasRoom(member, dag.sizeBytes) && !dag.offloaders.has(member.name),
     )
-    this.#checkCopies(dag.name, cids, { wanted: info.copies, able })
+    this.#blocks.checkCopies(dag.name, cids, { wanted: info.copies, able })
 
     if (able.length >= info.copies) {
       const sentence = () => `${dag.name} is '${info.state}' with ${info.held} copies: ${info.why}`
       this.#check('copies', info.state === 'held', sentence)
-    }
-  }
-
-  /**
-   * True if all blocks exist; otherwise checks each loss. `owner` is the pin or write that needs them, and `wasStored`
-   * is true if some store has certainly had them.
-   */
-  #checkSurvived(owner: string, cids: readonly CID[], how: { what: string; wasStored: boolean }): boolean {
-    const { ledger, claims } = this.#deps
-    const lostCids = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
-    for (const cid of lostCids) this.#checkLoss(owner, cid, how)
-
-    const survivingCids = cids.filter((cid) => !lostCids.includes(cid))
-    this.#judged.add(checkers.kept, how.wasStored ? survivingCids.length : 0)
-    const survivors = survivingCids.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0)
-    this.#judged.add(checkers.safe, survivors.length)
-    return lostCids.length === 0
-  }
-
-  /** Checks that faults explain the loss of a block, and that it survived as many of them as a status had promised. */
-  #checkLoss(owner: string, cid: CID, { what, wasStored }: { what: string; wasStored: boolean }): void {
-    const { ledger, claims, dags } = this.#deps
-    const promised = claims.promised(owner, cid)
-    const lost = `${what} (${owner}) has lost ${dags.nameOf(cid)}`
-
-    if (wasStored || promised) {
-      this.#check('kept', ledger.count(cid, 'destroyed') > 0, () => `${lost}, although no fault destroyed a copy`)
-    }
-
-    if (promised) {
-      const sentence = () => `${lost} after ${ledger.count(cid)} of ${promised.losses} losses; ${promised.claim}`
-      this.#check('safe', ledger.count(cid) >= promised.losses, sentence)
-    }
-  }
-
-  /** Checks that each surviving block has `wanted` copies, or is on all members that are able to take it. */
-  #checkCopies(what: string, cids: readonly CID[], { wanted, able }: { wanted: number; able: Peer[] }): void {
-    const { ledger, dags } = this.#deps
-    for (const cid of cids) {
-      const holders = ledger.holdersOf(cid)
-      if (holders.length === 0) continue
-
-      const lacking = new Set(able).difference(new Set(holders))
-      const sentence = () => `${dags.nameOf(cid)} of ${what} is on ${namesOf(holders)}, and not on ${namesOf(lacking)}`
-      this.#check('copies', holders.length >= wanted || lacking.size === 0, sentence)
     }
   }
 
@@ -292,84 +247,4 @@ export class PoolEnding {
     const neededBytes = this.#deps.shape.pins ? pinBytes : groupWithManifestBytes
     return freeBytes >= neededBytes
   }
-
-  /**
-   * A machine that missed a removal keeps the content as an "orphan" until an admin decides. This releases the orphans
-   * that contain `removed`, or restores them if that fails, so that the next check passes.
-   */
-  #settleOrphans(holder: Peer, removed: CID): void {
-    const { components, store, peer } = programOf(holder)
-    for (const { id, cid } of components.pins.orphansHere()) {
-      const roots = store.pins.names(prefixOfSet(id)).map((name) => store.pins.kept(name)!)
-      if (cid) roots.push(CID.parse(cid))
-      const hasRemoved = this.#deps.dags.blocksOf(...roots).some((block) => block.equals(removed))
-      if (!hasRemoved) continue
-
-      const ruling = peer.pinOrphans({ release: id }).catch(() => peer.pinOrphans({ restore: id }))
-      void this.#deps.users.run(holder, `releases or restores the orphan ${id}`, () => ruling)
-    }
-  }
-
-  #checkStores(): void {
-    const { workload, ledger, dags } = this.#deps
-    const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
-    const blocks = new Map(all.map((block) => [keyOfBlock(block.cid), block]))
-    const exemptPeers = this.#losersOfInnerNodes()
-
-    for (const [key, { cid }] of blocks) {
-      if (this.#neededBlocks.has(key)) continue
-      const holders = ledger.holdersOf(cid).filter((peer) => !exemptPeers.has(peer))
-      this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
-      for (const peer of holders) this.#settleOrphans(peer, cid)
-    }
-
-    for (const peer of this.#members) {
-      if (!exemptPeers.has(peer)) this.#checkCapacity(peer, blocks)
-    }
-  }
-
-  /**
-   * A store that has permanently lost an inner node cannot tell which blocks it linked to, so it keeps all blocks that
-   * it had at that time.
-   */
-  #losersOfInnerNodes(): Set<Peer> {
-    const { ledger, dags } = this.#deps
-    const manifests = this.#members.flatMap((peer) => {
-      const { pins } = programOf(peer).store
-      // Look under both kinds of root. Holders keep a group's manifest. The group's creator also keeps it, under
-      // `manifest/`, until the holders have proven their copies.
-      const names = ['', 'manifest/'].flatMap((kind) => pins.names(kind + groupPrefix + pinSetPrefix))
-      return names.flatMap((name) => dags.blocksOf(pins.kept(name)!))
-    })
-
-    const needed = [...this.#neededBlocks.values(), ...manifests]
-    const lostNodes = needed.filter((cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0)
-    return new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))
-  }
-
-  /** `blocks`: by key, all content that the users have added. */
-  #checkCapacity({ name, capacity, disk, run }: Peer, blocks: ReadonlyMap<string, Block>): void {
-    const { added, role } = this.#deps.machines.get(name)
-    // Do not count the folder's blocks against the capacity of a machine that keeps them for itself. Even a lean
-    // machine keeps its directory's files, including any from before it became lean, until others have them.
-    const hasFiles = role !== 'holder' && run!.program!.folderOf(poolFolder)?.state.roots.keeps !== 'nothing'
-    const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#folderBlockKeys.has(key))
-
-    let allBytes = 0
-    let heldBytes = 0
-    for (const [key, { cid, bytes }] of blocks) {
-      allBytes += bytes.byteLength
-      if (!isOwn(key) && disk.blocks.holds(cid)) heldBytes += bytes.byteLength
-    }
-
-    // A machine that has room for all content passes trivially, so it does not count as a case.
-    if (capacity < allBytes) {
-      const sentence = () => `${name} holds ${heldBytes} bytes for others, but offers only ${capacity}`
-      this.#check('capacity', heldBytes <= capacity, sentence)
-    }
-  }
-}
-
-function namesOf(peers: Iterable<Peer>): string {
-  return Array.from(peers, ({ name }) => name).join(' ')
 }
