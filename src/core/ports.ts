@@ -110,7 +110,7 @@ export interface CloneRange {
   length: number
 }
 
-/** While a lease is held, no block written or touched under it is collected. */
+/** While a lease is held, no block written or touched under it is collected. An `isCache` lease is the exception. */
 export interface Lease extends Disposable {
   readonly reason: string
   /** Bytes that became held (see HeldBytes) because this lease's writers wrote or touched them. */
@@ -176,7 +176,7 @@ export interface HeldBytes {
   countHeld(begin: () => HeldCount): () => void
 }
 
-/** Guides one garbage collection while it recounts the held bytes. */
+/** Every garbage collection counts the held bytes again. It gets this object from the `begin` of `countHeld`. */
 export interface HeldCount {
   /** True for a pinned root that is held. */
   isHeld(root: CID): boolean
@@ -207,8 +207,8 @@ export interface BlockWriter extends AsyncDisposable {
   /** Brings a block that is already here under this writer's lease; false if it is not here. */
   touch(cid: CID): boolean
   /**
-   * Resolves when all blocks added so far are durable (fsync). If it throws, none may be assumed stored. `rows` change
-   * in the transaction of the last blocks.
+   * Resolves when all blocks added so far are durable (fsync). If it throws, none may be assumed stored. `rows` is a
+   * change to a table that is committed in the same transaction as the last of these blocks.
    */
   flush(options?: Abortable & { rows?: PreparedRows | undefined }): Promise<void>
 }

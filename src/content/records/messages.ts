@@ -43,11 +43,11 @@ import {
 /** A key prefix or a paging cursor. Unlike a key, it may be empty. */
 const partOfKey = text('key', limits.recordKeyBytesMax)
 const write = bytes('write', recordLimits.bodyBytesMax)
-/** Siblings of a key, encoded. */
+/** The encoded value of a key: the set of its concurrent writes, which are called siblings. */
 const set = bytes('record', limits.callBytesMax)
 const partition = count('partition', partitionCount)
 const claims = list('list of claims', bytes('claim', limits.callBytesMax), limits.membersMax)
-/** Owners that could not be reached. The receiver stores a hint for each. */
+/** Owners of the key that could not be reached. The receiver notes that they still need the record. */
 const missing = list('list of peers', peer, limits.membersMax)
 
 /** A record on the wire: its key and its encoded sibling set. */
@@ -95,8 +95,9 @@ const layoutRequests = {
   /** Return the key's register, which is this voter's consensus state, and promise `ballot` if it is given. */
   query: { stamp, key, ballot: nullable(layoutBallot) },
   /**
-   * `decidesIn` is the sender's epoch, set if this vote completes a majority. An owner with that epoch then stores the
-   * value as an ordinary record as well as in its register.
+   * Vote for the value `set`. With `isUnprepared`, the sender has skipped the prepare round. If this vote completes a
+   * majority, `decidesIn` has the epoch of the sender's ring. A receiver that owns the key in that same ring then also
+   * stores the value as an ordinary record.
    */
   propose: { stamp, key, ballot: layoutBallot, set, isUnprepared: flag, decidesIn: maybe(epoch) },
   /** Copy the registers that the receiver takes over in this transition. */
@@ -118,7 +119,7 @@ const request = maps('request', 'type', {
    * own the key hides a copy that it has already delivered to the owners.
    */
   get: { key, strict: flag, isSearch: maybe(flag) },
-  /** Give a signed write its dot and store it. Unless `isQuiet`, gossip it to its watchers. */
+  /** Give a signed write its unique number (dot), and store it. Unless `isQuiet`, gossip it to its watchers. */
   issue: { write, missing, isQuiet: maybe(flag) },
   /** Store these records. */
   put: {
@@ -149,7 +150,7 @@ const request = maps('request', 'type', {
   fetch: { keys: list('list of keys', key, recordLimits.perMessage) },
   /** Delete these tombstones if the stored records still have these hashes. */
   drop: { keys: keyHashes },
-  /** Report whether the receiver has finished its hand-off. */
+  /** Report whether the receiver has finished handing records over to their new owners. */
   settled: {},
   /** Gossip the writes under these prefixes to the sender. Return the recent ones under the `added` prefixes. */
   watch: { watched, added: prefixes, withinMs: count('duration') },
@@ -172,6 +173,7 @@ const answer = maps('answer', 'type', {
    * Answers `put`. `news` has for each record the merged set, or null if it equals the one sent or `tells` was false.
    */
   kept: { news: list('answer', nullable(set), recordLimits.perMessage), isOwner: flag },
+  /** `promised` and `outbid` belong to the legacy compare-and-set. */
   promised: { set: nullable(set), accepted },
   outbid: { ballot },
   /** `isReceiving`: the answering member has not caught up with its ring, which has this `epoch`. */
@@ -186,6 +188,8 @@ const answer = maps('answer', 'type', {
   keys: { keys: keyHashes, more: flag },
   done: { isDone: flag },
   watched: { watched, recent: list('list of writes', recentWrite, recordLimits.perMessage), more: flag },
+
+  // The answers to `layoutRequests`.
   /** A proposal with `decidesIn` was accepted, and the replica has its value. */
   chosen: {},
   /** The request was not served because the two members have different layouts. */
@@ -215,7 +219,8 @@ const plainEnvelope = row('request', { epoch, claims, request })
 const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
   pack(value) {
     const packed = plainEnvelope.pack(value)
-    requestIn(packed).sender = sender.pack(value)
+    const packedRequest = requestIn(packed)
+    packedRequest.sender = sender.pack(value)
     return packed
   },
   read(packed, refuse) {

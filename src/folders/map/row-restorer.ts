@@ -1,7 +1,7 @@
 // Restores single rows of a folder's map: it ends the entries that a row should not have, and adds those that it lacks.
 import type { VersionPeriod } from '../bucket/past.ts'
 import { addEntry, contentKey, endEntries } from './entries.ts'
-import { chooseAmongConflicts } from './past.ts'
+import { chooseAmongConflicts } from './past-conflicts.ts'
 import { type FileRows, pastOf } from './restore-sources.ts'
 import type { RowRestoring } from './restore-types.ts'
 import type { Dot, Entry, Row, State } from './types.ts'

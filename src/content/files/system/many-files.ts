@@ -90,7 +90,9 @@ function startWorker(): Worker {
 /** `lstat` of each path; undefined for a path that does not exist. */
 export async function describeAll(paths: string[]): Promise<(Described | undefined | Error)[]> {
   const { results } = await perform({ do: 'look', paths })
-  return results.map((result, at) => (isFailed(result) ? errorOf(result, 'read', paths[at]!) : (result as Described)))
+  return results.map((result, index) =>
+    isFailed(result) ? errorOf(result, 'read', paths[index]!) : (result as Described),
+  )
 }
 
 /**
@@ -98,7 +100,7 @@ export async function describeAll(paths: string[]): Promise<(Described | undefin
  * the one to show in errors. Returns false if this system cannot sync that way. Throws disk errors.
  */
 export async function syncWithOneFlush(files: readonly { at: string; path: string }[]): Promise<boolean> {
-  const { results } = await perform({ do: 'sync', paths: files.map(({ at }) => at) })
+  const { results } = await perform({ do: 'sync', paths: files.map((file) => file.at) })
   for (const [index, result] of results.entries()) {
     if (!isFailed(result)) continue
     const error = errorOf(result, 'write', files[index]!.path)
@@ -134,7 +136,7 @@ export function filesLockedBySqlite(paths: string[]): Promise<ReadonlySet<string
 async function pathsPassing(check: 'check use' | 'check locks', paths: string[]): Promise<ReadonlySet<string>> {
   if (paths.length === 0) return new Set()
   const { results } = await perform({ do: check, paths })
-  return new Set(paths.filter((_, at) => results[at] === true))
+  return new Set(paths.filter((_, index) => results[index] === true))
 }
 
 /**
@@ -148,23 +150,19 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
   try {
     const { results, bytes, cids } = await perform({ do: 'read', paths, mostBytes, hashes: run.profile.rawLeaves })
 
-    // If the thread has computed the files' CIDs, they follow each other in `cids`, and all have the same length.
-    const cidBytes = (cids?.byteLength ?? 0) / paths.length
-    const cidAt = (at: number) => cids && cidFrom(cids.subarray(at * cidBytes, (at + 1) * cidBytes))
-
     // The files' contents follow each other in `bytes`. The result of a file that was read is its end offset there.
     const parts: (Part | undefined)[] = []
-    let start = 0
-    for (const [at, end] of results.entries()) {
-      if (typeof end !== 'number') {
+    let startOffset = 0
+    for (const [index, endOffset] of results.entries()) {
+      if (typeof endOffset !== 'number') {
         parts.push(undefined)
         continue
       }
 
-      const cid = cidAt(at)
+      const cid = cids && nthCid(cids, index, paths.length)
       const offsetInFile = 0
-      const leaf = await run.putLeaf(bytes!.subarray(start, end), offsetInFile, paths[at]!, { cid })
-      start = end
+      const leaf = await run.putLeaf(bytes!.subarray(startOffset, endOffset), offsetInFile, paths[index]!, { cid })
+      startOffset = endOffset
 
       // The file is complete: it has only one leaf, which is also its root.
       run.files++
@@ -174,6 +172,12 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
   } finally {
     giveBack()
   }
+}
+
+/** `cids` has the binary CIDs of `fileCount` files one after another, all of the same length. */
+function nthCid(cids: Uint8Array, index: number, fileCount: number): ReturnType<typeof cidFrom> {
+  const cidBytes = cids.byteLength / fileCount
+  return cidFrom(cids.subarray(index * cidBytes, (index + 1) * cidBytes))
 }
 
 /**
@@ -190,11 +194,16 @@ export async function writeAll(
 
   try {
     const { bytes, ends } = joined(files)
-    const tasks = files.map(({ mode, mtimeMs }, at) => ({ path: temporaries[at]!, end: ends[at]!, mode, mtimeMs }))
+    const tasks = files.map(({ mode, mtimeMs }, index) => ({
+      path: temporaries[index]!,
+      end: ends[index]!,
+      mode,
+      mtimeMs,
+    }))
 
     const { results } = await perform({ do: 'write', files: tasks, bytes }, [bytes.buffer])
-    const written = results.map((result, at) =>
-      isFailed(result) ? errorOf(result, 'write', files[at]!.path) : temporaries[at]!,
+    const written = results.map((result, index) =>
+      isFailed(result) ? errorOf(result, 'write', files[index]!.path) : temporaries[index]!,
     )
     await place(written)
   } finally {
@@ -235,12 +244,17 @@ export async function moveAll(
     return await Promise.all(moves.map(({ from, to }) => moveOne(from, to, replaces).catch((error: Error) => error)))
 
   const { results } = await perform({ do: 'move', moves, replaces })
-  return results.map((result, at) => {
-    if (isFailed(result)) return errorOf(result, 'write', moves[at]!.to)
-    // The thread returns the stats at the new path, undefined if nothing is there, or false if it did not move.
-    if (result === undefined) return vanished
-    return typeof result === 'object' ? result : targetExists
-  })
+  return results.map((result, index) =>
+    isFailed(result) ? errorOf(result, 'write', moves[index]!.to) : moveOutcomeOf(result),
+  )
+}
+
+/** Translates the thread's result of a move: the stats at the new path, or one of two other values. */
+function moveOutcomeOf(result: Exclude<Result, Failed>): MoveOutcome {
+  if (typeof result === 'object') return result
+
+  const isNothingAtNewPath = result === undefined
+  return isNothingAtNewPath ? vanished : targetExists
 }
 
 async function moveOne(from: string, to: string, replaces: boolean): Promise<MoveOutcome> {

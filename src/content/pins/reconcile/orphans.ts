@@ -1,6 +1,8 @@
-// Orphans: copies that have no record when this machine returns from an absence so long that tombstones may have been
-// deleted. The pin may have been removed on purpose, or its record lost with the last other copies, so the blocks stay
-// and nothing is published.
+// Tracks orphans: local copies whose pin record cannot be found after this machine was away for a long time.
+//
+// Removing a pin leaves a tombstone, which is deleted after a while. So after a long absence, a missing record may mean
+// that the pin was removed on purpose, or that the record was lost. The blocks then stay, and nothing is published.
+// Every copy is first marked as *unconfirmed*. It is settled if its record is found, and becomes an orphan if not.
 //
 // The wall clock only chooses between publishing a lost record and asking an admin. A wrong clock never deletes a copy.
 
@@ -24,8 +26,7 @@ export class Orphans {
   readonly #deps: Context
   /** Keys held at the end of a long absence whose record has not been found since. */
   readonly #unconfirmed: Set<string>
-  /** `#unconfirmed` as it is on disk. */
-  #stored: ReadonlySet<string>
+  #unconfirmedOnDisk: ReadonlySet<string>
   /** The unconfirmed keys whose record this process has found missing. */
   readonly #orphans = new Set<string>()
   /** Wall time when this machine was last among other members. Undefined at its first start. */
@@ -38,8 +39,8 @@ export class Orphans {
     const rows = deps.table.range(rowsBelow(unconfirmedPrefix))
     this.#deps = deps
     this.#lastPresentMs = seen && Number(decode(seen))
-    this.#stored = new Set(Array.from(rows, ([row]) => row.slice(unconfirmedPrefix.length)))
-    this.#unconfirmed = new Set(this.#stored)
+    this.#unconfirmedOnDisk = new Set(Array.from(rows, ([row]) => row.slice(unconfirmedPrefix.length)))
+    this.#unconfirmed = new Set(this.#unconfirmedOnDisk)
   }
 
   get unconfirmed(): ReadonlySet<string> {
@@ -53,12 +54,14 @@ export class Orphans {
     const awayMs = this.#lastPresentMs === undefined ? 0 : nowMs - this.#lastPresentMs
     if (awayMs <= times.absenceMs) return
 
+    // Mark the copies that are in memory: this machine's own copies, and its replicas.
     for (const key of holdings.ownKeys()) this.#unconfirmed.add(key)
     for (const { key } of holdings.all()) this.#unconfirmed.add(key)
 
     // The copies that are not in memory need one scan per absence. Those that leave memory later were marked above.
-    if (this.#scannedAbsenceMs === this.#lastPresentMs) return
-    this.#scannedAbsenceMs = this.#lastPresentMs
+    const absenceStartMs = this.#lastPresentMs
+    if (this.#scannedAbsenceMs === absenceStartMs) return
+    this.#scannedAbsenceMs = absenceStartMs
     for (const keys of holdings.storedKeys()) {
       for (const key of keys) this.#unconfirmed.add(key)
     }
@@ -95,7 +98,7 @@ export class Orphans {
     this.detectAbsence()
 
     const keys = new Set(this.#unconfirmed)
-    const writes = rowChanges(this.#stored, keys)
+    const writes = rowChanges(this.#unconfirmedOnDisk, keys)
 
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
     const isDue = this.#isPresenceDue(nowMs)
@@ -103,7 +106,7 @@ export class Orphans {
 
     if (writes.length > 0) await table.write(writes)
     if (isDue) this.#lastPresentMs = nowMs
-    this.#stored = keys
+    this.#unconfirmedOnDisk = keys
   }
 
   /** True if this machine counts as present, and has not stored that recently. */
@@ -126,15 +129,17 @@ function rowChanges(stored: ReadonlySet<string>, wanted: ReadonlySet<string>): T
   return [...puts, ...deletes]
 }
 
+/** Describes one pin or folder. A folder or a large pin has several `parts`, because it is replicated in groups. */
 function orphanOf(id: string, parts: readonly KeyedPin[]): Orphan & { keys: string[] } {
   // If a large pin has an own copy, take the size from that alone, since its groups have the same blocks.
   const ungrouped = parts.find(({ key }) => !isGroupKey(key))
-  const withSubject = parts.find(({ key, pin }) => isOfPin(key) && pin.group?.subject)
+  // The `subject` of a large pin's group is the pin's root.
+  const groupOfPin = parts.find(({ key, pin }) => isOfPin(key) && pin.group?.subject)
   const labeled = parts.find(({ pin }) => pin.label?.name)
 
   return {
     id,
-    cid: ungrouped?.pin.cid ?? withSubject?.pin.group?.subject,
+    cid: ungrouped?.pin.cid ?? groupOfPin?.pin.group?.subject,
     label: labeled?.pin.label?.name,
     sizeBytes: ungrouped?.pin.sizeBytes ?? parts.reduce((sum, { pin }) => sum + pin.sizeBytes, 0),
     keys: parts.map(({ key }) => key),

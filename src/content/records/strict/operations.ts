@@ -10,24 +10,21 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { acceptPartial, type Concluded, mapRead, pagesBelow, requireConclusive } from '../../../core/inconclusive.ts'
-import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { counted } from '../../../core/units.ts'
 import type { Asked, Outcome } from '../coordinator.ts'
 import { RecordsError } from '../errors.ts'
 import type { Formation } from '../formation.ts'
 import { writeWithoutLayout } from '../legacy/write.ts'
 import { strictLimits } from '../limits.ts'
 import { type ListingDeps, listRecords } from '../listing.ts'
-import { needsSeveral } from '../plan.ts'
 import { foundOf } from '../results.ts'
 import type { Listed, ListOptions, PutOptions } from '../types.ts'
 import { Change, type WriteRequest } from './change.ts'
 import { type Chosen, Proposer, type ProposerDeps } from './compare-and-set.ts'
-import { blocking, ownersOf } from './layout.ts'
 import type { LayoutWorker } from './layout-worker.ts'
+import { publish } from './publish.ts'
 import { type Reconfigurer, unavailable } from './reconfigure.ts'
-import { absenceAdvice, electorateOf } from './voting.ts'
+import { noLayoutError, requireCompleteListing } from './refusals.ts'
 
 type StrictDeps = ProposerDeps &
   ListingDeps & { reconfigurer: Reconfigurer; layoutWorker: LayoutWorker; formation: Formation }
@@ -52,13 +49,13 @@ export class StrictOperations {
   async read(key: string, asked: Asked): Promise<Outcome> {
     const { coordinator, layouts } = this.#deps
     const { level, signal } = asked
-    const older = await this.#olderMembers(key, asked)
+    const older = await this.#prepareAndListOlder(key, asked)
     if (older.length > 0) return { ...(await coordinator.read(key, asked)), older }
 
     try {
       const chosen = await this.#run(key, undefined, signal)
       const { value, isPublished, need } = chosen
-      if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
+      if (!isPublished) await publish(this.#deps, key, chosen, atDefaultLevel(asked))
 
       // If the caller wants more answers than a majority, collect them with a further read. The chosen value still
       // decides, so that read's doubt whether a silent member has a value does not apply.
@@ -78,7 +75,7 @@ export class StrictOperations {
 
   async write(request: WriteRequest, asked: Asked, { onChosen, onOutvoted }: PutOptions): Promise<Outcome> {
     const { key } = request
-    const older = await this.#olderMembers(key, asked)
+    const older = await this.#prepareAndListOlder(key, asked)
     if (older.length > 0) return { ...(await writeWithoutLayout(this.#deps, request, asked)), older }
 
     const change = new Change(this.#deps.rules, request)
@@ -87,7 +84,7 @@ export class StrictOperations {
 
     // The write is refused, for example because its condition does not hold. `chosen` then has the existing value.
     if (result instanceof RecordsError) {
-      if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
+      if (!isPublished) await publish(this.#deps, key, chosen, atDefaultLevel(asked))
 
       const mayHaveMinorityVotes = change.possibleVotes > 0
       if (mayHaveMinorityVotes) onOutvoted?.()
@@ -95,11 +92,13 @@ export class StrictOperations {
     }
 
     onChosen?.()
+
+    // Only a write with the option `mayReturnChosen` can be final as soon as it is chosen.
     const waitsForReplicas = !chosen.isFinal
-    if (waitsForReplicas) return { ...(await this.#publish(key, chosen, asked)), set: result }
+    if (waitsForReplicas) return { ...(await publish(this.#deps, key, chosen, asked)), set: result }
 
     // Publish in the background. If that fails, the next strict read publishes the value.
-    const publishing = this.#publish(key, chosen, { ...asked, signal: undefined })
+    const publishing = publish(this.#deps, key, chosen, { ...asked, signal: undefined })
     publishing.catch(logged(this.#deps.log, 'publish a strict write'))
     return outcomeOf(chosen, result)
   }
@@ -117,11 +116,11 @@ export class StrictOperations {
   async list(prefix: string, options: ListOptions): Promise<Concluded<Listed>> {
     const { layouts } = this.#deps
     const { r, partial, signal } = options
-    const read = await listRecords(this.#deps, prefix, options)
-    const page = acceptPartial(read)
+    const listing = await listRecords(this.#deps, prefix, options)
+    const page = acceptPartial(listing)
 
     const needsMajority = r !== 'one' && !partial && layouts.policyOf(prefix) !== undefined
-    if (needsMajority) this.#requireComplete(page.unreached)
+    if (needsMajority) requireCompleteListing(this.#deps, page.unreached)
 
     const entries = [...page.entries]
     const strictEntries = [...entries.entries()].filter(([, { key }]) => layouts.policyOf(key))
@@ -142,7 +141,7 @@ export class StrictOperations {
       }
     })
 
-    return mapRead(read, () => ({ ...page, entries: entries.filter(({ winner }) => winner) }))
+    return mapRead(listing, () => ({ ...page, entries: entries.filter(({ winner }) => winner) }))
   }
 
   /** Returns the members that have not received the policy yet. */
@@ -164,33 +163,12 @@ export class StrictOperations {
     return unreached
   }
 
-  /** Throws if the unreached members could be a majority of some key's voters, so that a listing may lack the key. */
-  #requireComplete(unreached: readonly PeerId[]): void {
-    const { layouts, membership } = this.#deps
-    const { voters } = layouts.current!
-    const missing = voters
-      .filter(({ peer, capacity }) => capacity > 0 && (unreached.includes(peer) || !membership.member(peer)))
-      .map(({ peer }) => peer)
-
-    // Only the number of owners matters, so any partition will do. If `need` of them have answered, every majority
-    // includes one that has.
-    const anyPartition = 0
-    const { owners, need } = blocking(ownersOf(voters, anyPartition))
-    const missingMax = owners.length - need
-    if (missing.length <= missingMax) return
-
-    const advice = absenceAdvice(this.#deps, missing)
-    throw unavailable(
-      `${counted(missing.length, 'member')} did not answer; ${advice}. These names have a strict policy; -r one lists possibly stale values`,
-    )
-  }
-
   /**
    * The members whose potluck does not support layouts; if there are any, the caller uses the older protocol. Empty for
    * a key with a strict policy, which never uses it. Throws first if `asked.level` is impossible, so that nothing gets
    * written.
    */
-  async #olderMembers(key: string, asked: Asked): Promise<PeerId[]> {
+  async #prepareAndListOlder(key: string, asked: Asked): Promise<PeerId[]> {
     const { layoutWorker, layouts, coordinator, formation } = this.#deps
     formation.require()
     coordinator.requireLevel(key, asked)
@@ -201,18 +179,8 @@ export class StrictOperations {
   #run(key: string, change: Change | undefined, signal: AbortSignal | undefined): Promise<Chosen> {
     const running = this.#deps.layouts.current
       ? this.#proposer.run(key, change, signal)
-      : Promise.reject(this.#noLayoutError())
+      : Promise.reject(noLayoutError(this.#deps))
     return this.#withRecoveryAdvice(running, signal)
-  }
-
-  #noLayoutError(): RecordsError {
-    const { layouts, membership, labels } = this.#deps
-    const { members } = layouts.isFounder ? electorateOf(membership.view()) : membership.view()
-    const absent = members.map(({ peer }) => peer).filter((peer) => membership.member(peer)?.liveness !== 'alive')
-    const names = absent.length > 0 ? labels.list(absent) : undefined
-    return unavailable(
-      `strict operations start once all members have been online together; ${quorumAdvice.startFounders(names)}`,
-    )
   }
 
   /** Replaces the error with advice to run a recovery if the majority is lost for good. */
@@ -231,40 +199,11 @@ export class StrictOperations {
       )
     }
   }
+}
 
-  /** Copies a chosen value to the replicas. `early` has the owners that were asked to store it with their vote. */
-  async #publish(key: string, { value, early }: Chosen, asked: Asked): Promise<Outcome> {
-    const { coordinator, log } = this.#deps
-    const wanted: Asked = needsSeveral(asked.level) ? asked : { ...asked, among: 'voters' }
-    const { holders, ...outcome } = await coordinator.replicate(key, value, wanted, early)
-
-    this.#announce(key, outcome.from.owners, holders).catch((error: unknown) =>
-      log.debug(`could not announce the new value of record '${key}': ${sentenceOf(error)}`),
-    )
-    return outcome
-  }
-
-  /** Has an owner gossip the value, unless every member stores it anyway. `holders` are those that have stored it. */
-  async #announce(key: string, owners: readonly PeerId[], holders: Promise<PeerId[]>): Promise<void> {
-    const { membership, rings, peers } = this.#deps
-    const members = membership.members().filter(({ state }) => state !== 'left')
-    const partition = partitionOf(key)
-    const areAllOnlineOwners = members.every(
-      ({ peer, liveness }) => liveness === 'alive' && rings.isOwner(partition, peer),
-    )
-    const isStoredEverywhere = areAllOnlineOwners && (await holders).length >= members.length
-    if (isStoredEverywhere) return
-
-    // The gossip goes to the key's watchers. If `holders` was awaited, it also goes to the owners that lack the value.
-    let missing: PeerId[] | undefined
-    if (areAllOnlineOwners) {
-      const stored = await holders
-      missing = rings.owners(partition).filter((peer) => !stored.includes(peer))
-    }
-
-    const announcer = owners.includes(membership.self) ? membership.self : owners[0]!
-    await peers.ask(announcer, { type: 'announce', key, missing })
-  }
+/** Drops the number of members that the caller asked to wait for. */
+function atDefaultLevel(asked: Asked): Asked {
+  return { ...asked, level: undefined }
 }
 
 function outcomeOf({ voters, need }: Chosen, set: Outcome['set']): Outcome {

@@ -6,20 +6,16 @@
 
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { sleep } from '../../../base/clock.ts'
-import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { eachOf } from '../../../base/parallel.ts'
 import type { Random } from '../../../base/random.ts'
-import type { RingMember } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { RecordsError } from '../errors.ts'
 import { strictLimits, strictTimes } from '../limits.ts'
-import type { Answer, Request } from '../messages.ts'
+import type { Request } from '../messages.ts'
 import type { Rings } from '../rings.ts'
 import type { Recovery } from '../types.ts'
 import {
   type Ballot,
   canReach,
-  copiesOf,
   deciders,
   fingerprint,
   highest,
@@ -28,41 +24,20 @@ import {
   movesOf,
   newLineage,
   stampOf,
-  type Voter,
   type Voters,
   withPolicy,
 } from './layout.ts'
-import { isMember, type LayoutStore, uniqueId } from './layout-store.ts'
+import { type LayoutStore, uniqueId } from './layout-store.ts'
 import { type SalvageDeps, salvageVotes } from './salvage.ts'
-import { type Quorum, seemsUp, type VoteDeps, vote } from './vote.ts'
-import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
+import { askAll, type Obstacle, obstacleOf, type Survey, takeSurvey } from './survey.ts'
+import { type Quorum, type VoteDeps, vote } from './vote.ts'
+import { absenceAdvice, hasNonVoters, type MachineLabels } from './voting.ts'
 
 export interface ReconfigureDeps extends VoteDeps, SalvageDeps {
   layouts: LayoutStore
   rings: Rings
   labels: MachineLabels
   random: Random
-}
-
-/** Why the layout cannot follow the member list: too many voters are unreachable, or are lost for good. */
-export type Obstacle = 'unreachable' | 'lost'
-
-type Status = Answer & { type: 'status' }
-
-interface Survey {
-  layout: Layout | undefined
-  /** The voters that the member list calls for, as far as their IDs are known. */
-  target: Voters
-  /** Members whose version of potluck has no layouts. */
-  older: PeerId[]
-  /** Members that are to vote and did not answer. */
-  silent: PeerId[]
-  /** All members that answered. */
-  present: PeerId[]
-  /** True if this voter answered, with the ID that the layout lists. */
-  answered: (voter: Voter) => boolean
-  /** True unless this voter is lost for good: it is no longer a member, or it answered with another ID. */
-  exists: (voter: Voter) => boolean
 }
 
 export class Reconfigurer {
@@ -94,7 +69,7 @@ export class Reconfigurer {
 
     do {
       signal?.throwIfAborted()
-      const survey = await this.#survey()
+      const survey = await takeSurvey(this.#deps)
       const { layout, older, answered } = survey
       if (isStrict) requireAllUpgraded(survey)
 
@@ -109,13 +84,17 @@ export class Reconfigurer {
         throw new RecordsError('KEY_INVALID', `a cluster can have at most ${strictLimits.policiesMax} policies`)
 
       await this.#choose(layout, { ...layout, number: layout.number + 1, policies })
-      const isSet = layouts.current !== layout && JSON.stringify(layouts.current?.policies) === JSON.stringify(policies)
+
+      // Another member's proposal may have won instead. In that case, try again after a random pause.
+      const hasNewLayout = layouts.current !== layout
+      const isSet = hasNewLayout && JSON.stringify(layouts.current?.policies) === JSON.stringify(policies)
       if (isSet) return await this.#announce()
 
       await sleep(clock, strictTimes.staggerMs * random.unit(), signal)
     } while (clock.monotonicMs() < deadlineMs)
 
-    const { silent } = await this.#survey()
+    // There is no majority, or the time is up.
+    const { silent } = await takeSurvey(this.#deps)
     throw unavailable(`changing a policy needs a majority of the members; ${absenceAdvice(this.#deps, silent)}`)
   }
 
@@ -126,9 +105,9 @@ export class Reconfigurer {
   async recover(acceptLoss: boolean, votedKeys: () => Promise<string[]>): Promise<Recovery> {
     const { layouts } = this.#deps
     await this.follow()
-    const survey = await this.#survey()
+    const survey = await takeSurvey(this.#deps)
     const { layout, exists } = survey
-    const obstacle = this.#obstacleOf(survey)
+    const obstacle = obstacleOf(layouts, survey)
     if (!obstacle) return { needed: false, recovered: false, lost: [] }
 
     const former = [...(layout?.voters ?? []), ...(layout?.previous ?? [])]
@@ -162,33 +141,11 @@ export class Reconfigurer {
   async #follow(): Promise<void> {
     const { layouts } = this.#deps
     for (let pass = 0; pass < strictLimits.changesPerPassMax; pass++) {
-      const survey = await this.#survey()
-      this.obstacle = this.#obstacleOf(survey)
+      const survey = await takeSurvey(this.#deps)
+      this.obstacle = obstacleOf(layouts, survey)
       await this.#advance(survey)
       if (layouts.current === survey.layout) return
     }
-  }
-
-  #obstacleOf({ layout, target, older, silent, answered, exists }: Survey): Obstacle | undefined {
-    const { layouts } = this.#deps
-
-    // No layout is founded until all members are upgraded, so nothing is blocked.
-    if (!layout && older.length > 0) return undefined
-
-    // This member must have met its cluster, and some voter must offer space for records.
-    const hasNoStorage = copiesOf(target) === 0
-    if (hasNoStorage || layouts.lacksCluster) return 'unreachable'
-
-    // Founding needs an answer from every voter. After many members were forgotten, the rest may be a minority
-    // (`isOutnumbered`), which must not found a layout.
-    if (!layout) {
-      if (layouts.isOutnumbered) return 'lost'
-      return silent.length > 0 ? 'unreachable' : undefined
-    }
-
-    // Would the voters that still exist be enough to change to `target`? If so, are enough of them answering?
-    if (!canReach(layout, target, exists)) return 'lost'
-    return canReach(layout, target, answered) ? undefined : 'unreachable'
   }
 
   /** Takes at most one step: founds the first layout, ends a transition, starts one, or updates the older members. */
@@ -243,16 +200,17 @@ export class Reconfigurer {
     this.#round++
     const ballot: Ballot = [proposal.number, this.#round, uniqueId(random)]
     const request: Request = { type: 'elect', stamp: stampOf(current), ballot, next: null }
-    const prepared = await vote(this.#deps, quorums, request, 'elected')
-    this.#round = Math.max(this.#round, ...prepared.rejections)
-    if (prepared.missed) return
+    const prepareRound = await vote(this.#deps, quorums, request, 'elected')
+    this.#round = Math.max(this.#round, ...prepareRound.rejections)
+    if (prepareRound.missed) return
 
     // Paxos requires proposing the layout that voters have accepted under the highest ballot, if there is one.
-    const earlierVotes = [...prepared.answers.values()].map(({ accepted }) => accepted)
-    const [, acceptedLayout] = highest(earlierVotes) ?? []
-    const next = acceptedLayout ?? proposal
-    const accepted = await vote(this.#deps, quorums, { ...request, next }, 'elected')
-    if (accepted.missed) return
+    const earlierVotes = [...prepareRound.answers.values()].map(({ accepted }) => accepted)
+    const [_ballot, earlierLayout] = highest(earlierVotes) ?? []
+    const next = earlierLayout ?? proposal
+
+    const acceptRound = await vote(this.#deps, quorums, { ...request, next }, 'elected')
+    if (acceptRound.missed) return
 
     await layouts.adopt(next)
     void this.#announce()
@@ -277,59 +235,9 @@ export class Reconfigurer {
    */
   async #announce(): Promise<PeerId[]> {
     const { layouts, membership } = this.#deps
-    const answers = await this.#askAll({ type: 'adopt', layout: layouts.current! })
+    const answers = await askAll(this.#deps, { type: 'adopt', layout: layouts.current! })
     const members = membership.view().members.map(({ peer }) => peer)
     return members.filter((peer) => !answers.has(peer))
-  }
-
-  async #survey(): Promise<Survey> {
-    const { layouts, membership } = this.#deps
-    const statuses = new Map<PeerId, Status>()
-    const answers = await this.#askAll({ type: 'status' })
-    for (const [peer, answer] of answers) {
-      if (answer.type === 'status') statuses.set(peer, answer)
-    }
-
-    const layout = layouts.current
-    if (!layout) this.#noteReportedOlder(statuses)
-    const older = layouts.older().filter((peer) => !statuses.has(peer))
-
-    const members = electorateOf(membership.view()).members.filter(({ peer }) => !older.includes(peer))
-    const target = votersAmong(members, statuses, layout)
-
-    const answered = ({ peer, id }: Voter): boolean => statuses.get(peer)?.id === id
-    const exists = (voter: Voter): boolean =>
-      statuses.has(voter.peer) ? answered(voter) : isMember(membership, voter.peer)
-    const silent = members.map(({ peer }) => peer).filter((peer) => !statuses.has(peer))
-    return { layout, target, older, silent, present: [...statuses.keys()], answered, exists }
-  }
-
-  /** Without a layout, only other members can tell that an unreachable member runs an older version. */
-  #noteReportedOlder(statuses: ReadonlyMap<PeerId, Status>): void {
-    const { layouts, membership } = this.#deps
-    const reported = [...statuses.values()].flatMap(({ older }) => older)
-
-    const isOlder = true
-    for (const peer of reported) {
-      if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, isOlder)
-    }
-  }
-
-  async #askAll(request: Request): Promise<Map<PeerId, Answer>> {
-    const { membership, peers, log } = this.#deps
-    const answers = new Map<PeerId, Answer>()
-    const reachable = membership.members().filter(({ peer }) => seemsUp(membership, peer))
-
-    await eachOf(reachable, strictLimits.concurrency, async ({ peer }) => {
-      try {
-        const ask = (): Promise<Answer> => peers.ask(peer, request, { timeoutMs: strictTimes.surveyMs })
-        const retryOnRingChange = (error: unknown) => (codeOf(error) === 'RING_CHANGED' ? ask() : Promise.reject(error))
-        answers.set(peer, await ask().catch(retryOnRingChange))
-      } catch (error) {
-        log.debug(`${peer} did not answer '${request.type}': ${sentenceOf(error)}`)
-      }
-    })
-    return answers
   }
 }
 
@@ -337,20 +245,6 @@ export class Reconfigurer {
 function canChooseNext(layout: Layout, answered: Survey['answered']): boolean {
   const withoutTransition = { ...layout, previous: null }
   return canReach(withoutTransition, layout.voters, answered)
-}
-
-/** The members as voters. A silent member keeps its ID from the layout, and is left out if the layout lacks it. */
-function votersAmong(
-  members: readonly RingMember[],
-  statuses: ReadonlyMap<PeerId, Status>,
-  layout: Layout | undefined,
-): Voter[] {
-  const voters: Voter[] = []
-  for (const { sleeps: _, ...member } of members) {
-    const identity = statuses.get(member.peer) ?? layout?.voters.find(({ peer }) => peer === member.peer)
-    if (identity) voters.push({ ...member, id: identity.id, copies: identity.copies })
-  }
-  return voters
 }
 
 /** Throws unless every member is known to support layouts. */

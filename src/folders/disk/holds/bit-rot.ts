@@ -23,13 +23,14 @@ const maybeWrittenMs = 0
 
 /** A stat that makes the next scan read the file, although there is no sign of a write. */
 export function unverified(stat: FileStat): FileStat {
-  return withCtime(stat, unverifiedMs)
+  return withMark(stat, unverifiedMs)
 }
 
-/** Replaces the ctime with a mark. If the birth time is unknown, the old ctime is kept as its upper bound. */
-function withCtime(stat: FileStat, changedMs: number): FileStat {
+/** Replaces the ctime with one of the two marks. */
+function withMark(stat: FileStat, mark: number): FileStat {
+  // If the birth time is unknown, keep the old ctime in its place: the file was created no later than that.
   const knownCtimeMs = stat.changedMs > 0 ? stat.changedMs : undefined
-  return { ...stat, changedMs, bornMs: stat.bornMs ?? knownCtimeMs }
+  return { ...stat, changedMs: mark, bornMs: stat.bornMs ?? knownCtimeMs }
 }
 
 /** Like `unverified`, but if `diskStat` shows a possible write, different content will count as an edit. Pure. */
@@ -37,7 +38,7 @@ export function toBeRead(stat: FileStat, diskStat: FileStat | Error | undefined)
   if (stat.changedMs === unverifiedMs) return unverified(stat)
 
   const mayBeWritten = stat.changedMs === maybeWrittenMs || diskStat instanceof Error || !isSameStat(stat, diskStat)
-  return mayBeWritten ? withCtime(stat, maybeWrittenMs) : unverified(stat)
+  return mayBeWritten ? withMark(stat, maybeWrittenMs) : unverified(stat)
 }
 
 /** The paths of those files that a program may go on writing to without a trace in their times. */
@@ -126,22 +127,29 @@ function isSuspect(
   if (before.item.type !== 'file' || item?.type !== 'file') return false
   if (isSameContent(before.item, item)) return false
 
+  // `hasSameBytes` reads no content. It compares the stats, and allows for a rename or `chmod`.
   const looksUntouched = hasSameBytes(stat, diskStat) && hasUsableCtime(volume) && isSameObject(stat, diskStat)
-  if (!looksUntouched) return false
+  return looksUntouched && !mayHaveBeenWritten(before, diskStat, { isRenamed })
+}
+
+/** True if a program may have written to a file whose size and modification time are unchanged. */
+function mayHaveBeenWritten(before: IndexEntry, diskStat: FileStat, { isRenamed }: { isRenamed: boolean }): boolean {
+  const { stat } = before
+  const isMarkedUnverified = stat.changedMs === unverifiedMs
 
   // Without a birth time, a file that seems renamed may be a new one with a reused inode. Do not treat it as suspect,
   // or it would be shared with the old file's content.
-  if (isRenamed && diskStat.bornMs === undefined && stat.changedMs !== unverifiedMs) return false
+  const mayBeNewFile = isRenamed && diskStat.bornMs === undefined && !isMarkedUnverified
+  if (mayBeNewFile) return true
 
   // In these cases a write may have left no trace in the stat. A journal is a database's write-ahead log.
   const hasJournal = stat.journal !== undefined || diskStat.journal !== undefined
-  if (before.mayChangeUnseen || stat.changedMs === maybeWrittenMs || hasJournal) return false
+  if (before.mayChangeUnseen || stat.changedMs === maybeWrittenMs || hasJournal) return true
 
-  // The change is suspect if the ctime is unverified or unchanged, or if a rename or `chmod` explains the new one. Any
-  // other new ctime indicates an edit by a program that restores the modification time.
-  const hasNoNewCtime = stat.changedMs === unverifiedMs || stat.changedMs === diskStat.changedMs
-  const isCtimeExplained = stat.mode !== diskStat.mode || isRenamed
-  return hasNoNewCtime || isCtimeExplained
+  // A new ctime shows a write by a program that restores the modification time, unless a rename or `chmod` caused it.
+  const hasNewCtime = !isMarkedUnverified && stat.changedMs !== diskStat.changedMs
+  const wasRenamedOrChmodded = stat.mode !== diskStat.mode || isRenamed
+  return hasNewCtime && !wasRenamedOrChmodded
 }
 
 /** True if the disk's ctimes are reliable, if only in seconds. FAT has none; network and FUSE mounts may fake them. */

@@ -1,6 +1,6 @@
 // Tracks local changes in a receive-only folder. Other machines do not get these changes; they are reported, and can be
-// reverted. Held files, which are neither shared nor overwritten until the user decides, are reverted in the same way.
-// A path's index entry has the shared version that was last on disk, unless it lacks a version tag.
+// reverted. Held files, which are neither shared nor overwritten until the user decides, are reverted in the same way,
+// also in other kinds of folder.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -15,7 +15,7 @@ import { type Inspected, isInaccessible } from '../fs/inspected.ts'
 import { type Inspector, inUse } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { type FileIndex, type IndexChange, parentOf } from '../index/file-index.ts'
+import { type FileIndex, type IndexChange, type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { ScanFindings } from '../reports.ts'
 import { type Storage, storedNothing } from '../storage.ts'
@@ -69,7 +69,7 @@ export class LocalChanges {
   }
 
   record({ path, entry, diskStat }: Inspected): void {
-    const sharedItem = entry?.tag === undefined ? undefined : entry.item
+    const sharedItem = isShared(entry) ? entry.item : undefined
     if (sharedItem) {
       const sizeBytes = sharedItem.type === 'folder' ? 0 : sharedItem.sizeBytes
       this.found.set(path, { change: diskStat ? 'changed' : 'deleted', stat: diskStat, sizeBytes })
@@ -121,16 +121,17 @@ export class LocalChanges {
 
     // Queue the shared versions first, so that a crash after the move cannot turn a held file into a deletion.
     const heldFiles = accessible.filter(
-      (file) => held.has(file.path) && !pathsInUse.has(file.path) && this.#isWritable(file),
+      (file) => held.has(file.path) && !pathsInUse.has(file.path) && this.#canRevert(file),
     )
     if (heldFiles.length > 0) await index.write(heldFiles.flatMap((file) => this.#changesToRequeue(file)))
 
+    // Move the local files away. This queues every reverted path, whether or not it was queued above.
     const changes: IndexChange[] = []
     for (const file of accessible) {
       const { path } = file
       try {
         if (pathsInUse.has(path)) throw inUse(path)
-        if (!this.#isWritable(file))
+        if (!this.#canRevert(file))
           throw new FoldersError('FOLDER_PAUSED', 'it cannot be reverted, because a send-only folder writes no files')
 
         await this.#moveAway(file, directoryName, result.savedIn)
@@ -141,6 +142,7 @@ export class LocalChanges {
       }
     }
 
+    // The store must no longer read blocks from the files that were moved away.
     const forgotten = changes.filter((change) => 'forget' in change)
     await storage.record(forgotten.map(({ forget }) => storedNothing(root.at(forget))))
     await index.write(changes)
@@ -149,13 +151,14 @@ export class LocalChanges {
   /** Drops a path from the index, and queues its shared version to be written again. */
   #changesToRequeue({ path, entry }: Inspected): IndexChange[] {
     const changes: IndexChange[] = [{ forget: path }]
-    if (entry?.tag !== undefined && !this.#deps.index.wanted(path))
+    if (isShared(entry) && !this.#deps.index.wanted(path))
       changes.push({ wanted: { path, item: entry.item, tag: entry.tag } })
     return changes
   }
 
-  #isWritable({ entry }: Inspected): boolean {
-    return this.#deps.mode !== 'send' || entry?.tag === undefined
+  /** A send-only folder writes no files, so it cannot bring a shared version back. */
+  #canRevert({ entry }: Inspected): boolean {
+    return this.#deps.mode !== 'send' || !isShared(entry)
   }
 
   /** Saves a local file and its journals, and adds their directory to `savedIn`. Removes an empty local directory. */
@@ -165,7 +168,7 @@ export class LocalChanges {
     savedIn: string[],
   ): Promise<void> {
     const { files, root, places, readOnly } = this.#deps
-    const isSharedDirectory = diskStat?.kind === 'folder' && entry?.tag !== undefined && entry.item.type === 'folder'
+    const isSharedDirectory = diskStat?.kind === 'folder' && isShared(entry) && entry.item.type === 'folder'
     if (!diskStat || isSharedDirectory) return
 
     await readOnly.unlock(parentOf(path), parent)
@@ -179,4 +182,9 @@ export class LocalChanges {
       if (!savedIn.includes(directory)) savedIn.push(directory)
     }
   }
+}
+
+/** True if an index entry describes a version from the shared folder. Only those have a version tag. */
+function isShared(entry: IndexEntry | undefined): entry is IndexEntry & { tag: string } {
+  return entry?.tag !== undefined
 }

@@ -4,19 +4,17 @@
 // `exclusions.selected` has the paths to which remote changes are written. `exclusions.tracked` has those at which
 // local changes are reported: the selected paths, and deselected ones until their files are removed.
 import * as syncAdvice from '../../../advice/sync.ts'
-import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
-import { withAncestors } from '../../map/moved-directories.ts'
 import type { FolderMode, SelectionKeeper } from '../../types.ts'
 import type { Inspected } from '../fs/inspected.ts'
 import { type Inspector, pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
-import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import type { UserFiles } from '../fs/user-files.ts'
+import { type FileIndex, nameOf, parentOf } from '../index/file-index.ts'
 import type { Exclusions } from '../scan/exclusions.ts'
 import { Selection } from '../selection/selection.ts'
-import { inodeKey, isSameObject, withRoundedId } from './local/renames.ts'
+import { type OriginOf, originsAmong } from './vacated-paths.ts'
 
 interface SelectionMovesDeps {
   files: UserFiles
@@ -27,8 +25,8 @@ interface SelectionMovesDeps {
   mode: FolderMode
 }
 
-/** The old path of the missing index entry that a stat describes, if there is one. */
-type OriginOf = (stat: FileStat) => string | undefined
+/** Stored in place of the hash of the ignore rules. It equals no hash, so the whole directory is compared again. */
+const forceFullComparison = 'new selection'
 
 /** Both methods must be called under the lock of the scanner and the puller. */
 export class SelectionMoves {
@@ -60,7 +58,7 @@ export class SelectionMoves {
     const { subpaths } = exclusions.selected
     if (!subpaths || !this.#keeper || mode === 'receive') return []
 
-    const originOf = this.#originsAmong(changed)
+    const originOf = originsAmong(changed, this.#deps.index)
     if (!originOf) return []
 
     const added = new Set<string>()
@@ -77,32 +75,6 @@ export class SelectionMoves {
 
     const why = `too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...pathsToScan][0]!)}`
     throw new FoldersError('FOLDER_PAUSED', why)
-  }
-
-  /** Recognizes the shared entries that have left the changed paths. Undefined if there are none. */
-  #originsAmong(changed: readonly Inspected[]): OriginOf | undefined {
-    const hasInodes = changed.every(({ volume }) => volume.stableInodes)
-    const keyOf = (stat: FileStat): string => (hasInodes ? inodeKey(stat) : `${stat.sizeBytes} ${stat.fingerprint}`)
-    const vacated = changed.filter(({ entry, diskStat }) => entry && !mayBeSameId(diskStat?.inode, entry.stat.inode))
-
-    // Include the parents of changed paths, since a directory is reported after its contents, perhaps in a later batch.
-    const missingByKey = new Map<string, IndexEntry>()
-    for (const path of withAncestors(vacated.map(({ path }) => path))) {
-      const entry = this.#deps.index.get(path)
-      const isInSharedState = entry?.tag !== undefined
-      if (isInSharedState) missingByKey.set(keyOf(entry.stat), entry)
-    }
-    if (missingByKey.size === 0) return undefined
-
-    return (stat) => {
-      // Older versions of potluck indexed large inode numbers in rounded form.
-      const entry = missingByKey.get(keyOf(stat)) ?? missingByKey.get(keyOf(withRoundedId(stat)))
-      if (!entry || stat.unsent?.includes('hard links')) return undefined
-
-      // Without stable inodes, a file's key has its size and time, and nothing more can be compared.
-      const isKeyEnough = !hasInodes && stat.kind !== 'folder'
-      return isKeyEnough || isSameObject(entry.stat, stat) ? entry.path : undefined
-    }
   }
 
   /**
@@ -134,7 +106,8 @@ export class SelectionMoves {
         const keptItsName = innerMove.to === pathIn(path, nameOf(innerMove.from))
         const mayBeOldParent = stat.isFingerprintWeak && keptItsName && !exclusions.tracked.has(path)
 
-        if (mayBeOldParent && !(await files.stat(root.at(oldParent)))) yield { from: oldParent, to: path }
+        const isParentRenamed = mayBeOldParent && !(await files.stat(root.at(oldParent)))
+        if (isParentRenamed) yield { from: oldParent, to: path }
         else yield innerMove
       }
     }
@@ -144,14 +117,14 @@ export class SelectionMoves {
   async #select(added: readonly string[]): Promise<boolean> {
     const { exclusions, index } = this.#deps
     const { selected, tracked } = exclusions
-    const only = selected.with(added)
-    if (only.length > folderLimits.subpathsMax) return false
+    const subpaths = selected.with(added)
+    if (subpaths.length > folderLimits.subpathsMax) return false
 
-    await this.#keeper!.keep(only)
+    await this.#keeper!.keep(subpaths)
 
-    // 'new selection' equals no hash of ignore rules, so it forces a full comparison of the directory with the state.
-    const selection = { ...index.selection, only, tracked: tracked.union(new Selection(only)).subpaths }
-    await index.write([{ selection }, { rules: 'new selection' }])
+    const trackedSubpaths = tracked.union(new Selection(subpaths)).subpaths
+    const selection = { ...index.selection, only: subpaths, tracked: trackedSubpaths }
+    await index.write([{ selection }, { rules: forceFullComparison }])
 
     selected.add(added)
     tracked.add(added)

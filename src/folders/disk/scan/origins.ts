@@ -4,22 +4,14 @@
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { isRounded } from '../../../content/files/system/file-id.ts'
-import { keyOfBlock, sha256Text } from '../../../core/block.ts'
-import { type Content, isUntouched } from '../decide.ts'
+import { isUntouched } from '../decide.ts'
 import type { Inspected } from '../fs/inspected.ts'
 import type { Inspector } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { type FileIndex, type IndexEntry, nameOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { Renames } from '../moves/local/renames.ts'
-
-/** The step of modification times on FAT. */
-const fatTimeStepMs = 2_000
-
-/** What identifies an item: the content of a file or link, or the names in a directory. */
-type Identity = Content | string[]
-
-const isDirectory = (identity: Identity): identity is string[] => Array.isArray(identity)
+import { contentKeys, fatTimeStepMs, type Identity, inodeKey, isDirectory, pathKey, undatedKey } from './origin-keys.ts'
 
 interface OriginsDeps {
   index: FileIndex
@@ -62,8 +54,9 @@ export class Origins {
   /** The keys that find an entry without its inode. It needs them only if the disk may lose its mode or time. */
   #likenessKeys(path: string, { item, stat, losses }: IndexEntry, volume: Inspected['volume']): string[] {
     if (item.type === 'link') return []
-    const mayLoseMetadata = !volume.modes || item.mode !== stat.mode || volume.timeStepMs > 1
-    if (!mayLoseMetadata) return []
+    const mayLoseMode = !volume.modes || item.mode !== stat.mode
+    const mayLoseTime = volume.timeStepMs > 1
+    if (!mayLoseMode && !mayLoseTime) return []
 
     const identity = item.type === 'file' ? item : Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))
     const keys = [pathKey(path), ...contentKeys(path, stat, identity)]
@@ -101,7 +94,8 @@ export class Origins {
     const [byContentAndName, byContent] = contentKeys(path, diskStat, identity).map((key) => this.#departed.get(key))
 
     // Best: the same inode, time and content.
-    if (byInode?.stat.mtimeMs === diskStat.mtimeMs && hasContent(byInode, identity)) return byInode
+    const hasSameInodeAndTime = byInode?.stat.mtimeMs === diskStat.mtimeMs
+    if (hasSameInodeAndTime && matchesIfFile(byInode, identity)) return byInode
 
     const byUndatedContent = isDirectory(identity) ? undefined : this.#departed.get(undatedKey(identity))
 
@@ -111,8 +105,11 @@ export class Origins {
     const fromIndex = storesModes ? undefined : this.#searchIndex(diskStat, identity)
     if (fromIndex) return fromIndex
 
-    // Last: only the path, the content or the inode is the same.
-    return entry ?? byUndatedContent ?? this.#departed.get(pathKey(path)) ?? byInode
+    // Last: only one thing is the same.
+    if (entry) return entry
+    if (byUndatedContent) return byUndatedContent
+    const byPath = this.#departed.get(pathKey(path))
+    return byPath ?? byInode
   }
 
   /** Searches the index by content and time, for an old path that was noticed before a restart or not yet at all. */
@@ -143,32 +140,12 @@ function isAtIndexedPath(
   if (entry.stat.fingerprint !== diskStat.fingerprint) return false
 
   // Without stable inodes, two files with the same time have the same fingerprint.
-  return volume.stableInodes || hasContent(entry, identity)
+  return volume.stableInodes || matchesIfFile(entry, identity)
 }
 
-function hasContent({ item }: IndexEntry, identity: Identity): boolean {
+/** True if the entry has the content of the given file. Directories are not compared, and always match. */
+function matchesIfFile({ item }: IndexEntry, identity: Identity): boolean {
   return isDirectory(identity) || (item.type !== 'folder' && item.cid.equals(identity.cid))
-}
-
-function inodeKey({ kind, device, inode }: FileStat): string {
-  return `${kind} ${device} ${inode}`
-}
-
-function pathKey(path: string): string {
-  return `path ${path}`
-}
-
-function undatedKey({ cid }: Content): string {
-  return `undated ${keyOfBlock(cid)}`
-}
-
-/** Two keys for a file's content and time, or for the names in a directory: one with the item's name, one without. */
-function contentKeys(path: string, { mtimeMs }: FileStat, identity: Identity): string[] {
-  // Round the time down to FAT's 2 s steps. FAT reports finer times from its cache, but only until a remount.
-  const key = isDirectory(identity)
-    ? sha256Text(identity.toSorted().join('/'), 'hex')
-    : `${keyOfBlock(identity.cid)} ${Math.floor(mtimeMs / fatTimeStepMs)}`
-  return [`${key} ${nameOf(path)}`, key]
 }
 
 /** The permissions of the group and of others. */

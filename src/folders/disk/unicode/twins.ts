@@ -15,37 +15,16 @@ import type {
   Edit,
   EditOptions,
   FolderState,
-  Item,
   PathVersion,
   SharedLookup,
   Wanted,
 } from '../../types.ts'
-import { isSameContent } from '../decide.ts'
 import { pathIn } from '../fs/inspector.ts'
-import { type FileIndex, nameOf, parentOf } from '../index/file-index.ts'
-import { isAscii, type Spellings } from './spellings.ts'
-import { blockedTag, isBlocked, isJoined, joinTags, type StoredVersion, splitTag } from './twin-tags.ts'
-
-interface TwinsDeps {
-  state: FolderState
-  index: FileIndex
-  spellings: Spellings
-}
-
-type Twin = StoredVersion & { item: Item }
-
-/** The stored paths that are one path on this disk. */
-interface TwinSet {
-  /** The path as the index spells it. */
-  local: string
-  /** The twins that currently exist. The first is written to the disk. */
-  twins: Twin[]
-  /** The twins' paths, followed by any other stored paths in the index entry's tag. */
-  stored: string[]
-}
-
-/** Returns the twin set of a path that has been looked up. Any other path stands only for itself. */
-type TwinSets = (path: string) => TwinSet
+import { nameOf, parentOf } from '../index/file-index.ts'
+import { isAscii } from './spellings.ts'
+import { localTagsOf, storedEditsOf } from './twin-edits.ts'
+import { lookUpTwins, spellingsToTry, type TwinsDeps, wantedOf } from './twin-sets.ts'
+import { isBlocked, isJoined, joinTags } from './twin-tags.ts'
 
 export class Twins {
   readonly #deps: TwinsDeps
@@ -75,6 +54,8 @@ export class Twins {
   view(): FolderState {
     const overrides: Partial<FolderState> = { changes: this.#changes.bind(this), edit: this.#edit.bind(this) }
     if (this.#deps.state.locateDirectories) overrides.locateDirectories = this.#locateDirectories.bind(this)
+
+    // Everything else is forwarded to the real state.
     return new Proxy(this.#deps.state, {
       get(state, key: keyof FolderState) {
         const value = overrides[key] ?? state[key]
@@ -90,7 +71,7 @@ export class Twins {
   admit({ path, tag }: Wanted): boolean {
     if (isBlocked(tag)) return false
     const isStale = this.#deps.spellings.local(path) !== path
-    this.#isQueueStale ||= isStale
+    if (isStale) this.#isQueueStale = true
     return !isStale
   }
 
@@ -103,7 +84,7 @@ export class Twins {
     const { spellings } = this.#deps
     if (!spellings.foldsIn(directory)) return await shared.versionsIn(directory, names)
 
-    const twinSets = await this.#twinSetsOf([directory])
+    const twinSets = await lookUpTwins(this.#deps, [directory])
     const parents = new Set(spellingsToTry(directory, twinSets))
     const versionsByName = new Map(names.map((name): [string, PathVersion[]] => [name, []]))
 
@@ -159,12 +140,12 @@ export class Twins {
   }
 
   async #wantedAt(paths: readonly string[]): Promise<Iterable<Wanted>> {
-    const twinSets = await this.#twinSetsOf(paths)
+    const twinSets = await lookUpTwins(this.#deps, paths)
     const all = new Map<string, Wanted>()
     for (const changed of paths) {
       const twinSet = twinSets(changed)
       // First mark every spelling as absent, so that twins which are no longer blocked leave the queue.
-      for (const path of [changed, ...twinSet.stored]) all.set(path, { path, item: undefined, tag: undefined })
+      for (const path of [changed, ...twinSet.storedPaths]) all.set(path, { path, item: undefined, tag: undefined })
       for (const wanted of wantedOf(twinSet)) all.set(wanted.path, wanted)
     }
     return all.values()
@@ -176,7 +157,7 @@ export class Twins {
     if (!spellings.foldsAnywhere && !edits.some(hasJoinedTag)) return await state.edit(edits, options)
 
     const newPaths = edits.filter(({ before }) => before === undefined).map(({ path }) => path)
-    const twinSets = await this.#twinSetsOf(newPaths)
+    const twinSets = await lookUpTwins(this.#deps, newPaths)
     const storedEdits = edits.map((edit) => storedEditsOf(edit, twinSets))
     const storedTags = await state.edit(storedEdits.flat(), options)
     return localTagsOf(edits, storedEdits, storedTags)
@@ -186,7 +167,7 @@ export class Twins {
     const { state, spellings } = this.#deps
     if (!spellings.foldsAnywhere) return await state.locateDirectories!(paths)
 
-    const twinSets = await this.#twinSetsOf(paths)
+    const twinSets = await lookUpTwins(this.#deps, paths)
     const allSpellings = new Set(paths.flatMap((path) => spellingsToTry(path, twinSets)))
     const places = await state.locateDirectories!([...allSpellings])
 
@@ -197,70 +178,6 @@ export class Twins {
     }
     return located
   }
-
-  /**
-   * Looks up paths and their parents from the top down, because the possible spellings of a path depend on those that
-   * were found for its parent. ASCII paths have no twins, and are not looked up.
-   */
-  async #twinSetsOf(paths: readonly string[]): Promise<TwinSets> {
-    const { state, spellings } = this.#deps
-    const setsByPath = new Map<string, TwinSet>()
-    const twinSets: TwinSets = (path) => setsByPath.get(path) ?? { local: path, twins: [], stored: [path] }
-
-    // Each spelling of the name, in each stored spelling of the parent. The parent's level is in `setsByPath` by then.
-    const candidatesOf = (path: string): string[] => {
-      const parent = twinSets(parentOf(path))
-      const names = spellings.of(parent.local, nameOf(path))
-      return names.flatMap((name) => parent.stored.map((directory) => pathIn(directory, name)))
-    }
-
-    for (const level of nonAsciiByLevel(paths)) {
-      const current = await state.currentAt([...new Set(level.flatMap(candidatesOf))])
-      for (const path of level) {
-        const existing = candidatesOf(path).filter((candidate) => current.has(candidate))
-        const twins = existing.map((stored) => ({ path: stored, ...current.get(stored)! }))
-        const directory = twinSets(parentOf(path)).local
-        setsByPath.set(path, this.#twinSetOf(directory, nameOf(existing[0] ?? path), twins))
-      }
-    }
-
-    return twinSets
-  }
-
-  #twinSetOf(directory: string, name: string, twins: Twin[]): TwinSet {
-    const { index, spellings } = this.#deps
-    const local = pathIn(directory, spellings.known(directory, name) ?? name)
-    const tag = index.get(local)?.tag
-    const indexed = tag === undefined ? [] : splitTag(local, tag).map(({ path }) => path)
-
-    // The first twin is written to the disk. Prefer a directory, as in any conflict, and then the twin that the disk
-    // already has.
-    const rankOf = ({ path, item }: Twin): number => {
-      const directoryRank = item.type === 'folder' ? 2 : 0
-      return indexed.includes(path) ? directoryRank + 1 : directoryRank
-    }
-    twins.sort((a, b) => rankOf(b) - rankOf(a))
-
-    const stored = new Set([...twins.map(({ path }) => path), ...indexed])
-    return { local, twins, stored: [...stored] }
-  }
-}
-
-/** The spellings that a path may have in the shared state: those of its twins, its own, and NFC and NFD. */
-function spellingsToTry(path: string, twinSets: TwinSets): string[] {
-  return [...twinSets(path).stored, path, path.normalize(), path.normalize('NFD')]
-}
-
-/** The paths and their ancestors that are not pure ASCII, grouped by depth, with the topmost group first. */
-function nonAsciiByLevel(paths: readonly string[]): string[][] {
-  const nonAscii = new Set<string>()
-  for (const start of paths) {
-    for (let path = start; !isAscii(path) && !nonAscii.has(path); path = parentOf(path)) nonAscii.add(path)
-  }
-
-  const byDepth = Map.groupBy(nonAscii, (path) => path.split('/').length)
-  const depths = [...byDepth.keys()].sort((a, b) => a - b)
-  return depths.map((depth) => byDepth.get(depth)!)
 }
 
 /** The versions of a stored path, with the tags that they have at the local path. */
@@ -269,89 +186,4 @@ function withLocalTags(versions: readonly PathVersion[], storedPath: string, loc
     ...version,
     tag: joinTags(localPath, [{ path: storedPath, tag: version.tag }])!,
   }))
-}
-
-const isAlike = (a: Item, b: Item): boolean => (a.type === 'folder' && b.type === 'folder') || isSameContent(a, b)
-
-/** What the disk should have for a set of twins: the first twin at the local path, and the blocked twins. */
-function wantedOf({ local, twins }: TwinSet): Wanted[] {
-  const [written] = twins
-  if (!written) return [{ path: local, item: undefined, tag: joinTags(local, []) }]
-
-  const merged = twins.filter(({ item }) => isAlike(written.item, item))
-  const wanted: Wanted[] = [{ path: local, item: written.item, tag: joinTags(local, merged) }]
-
-  for (const { path, item, tag } of twins) {
-    if (isAlike(written.item, item)) continue
-    // The queue has one entry per path, and the written twin has taken `local`. So a blocked twin with that spelling is
-    // queued under the written twin's stored spelling, which is free.
-    const queuedPath = path === local ? written.path : path
-    wanted.push({ path: queuedPath, item, tag: blockedTag(tag) })
-  }
-  return wanted
-}
-
-/** Translates a local edit into one edit for each stored path that it affects. */
-function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
-  const { path: localPath, before, now, from } = edit
-  // A rename has one origin for each twin at the old path. The first two cases below pair them with the twins at the
-  // new path by position.
-  const origins = from ? splitTag(from.path, from.tag) : [undefined]
-
-  // The path is in the index, so the edit applies to every twin that its tag lists.
-  if (before !== undefined) {
-    const indexedTwins = splitTag(localPath, before)
-    return indexedTwins.map(({ path, tag }, at) => ({ ...edit, path, before: tag, from: origins[at] }))
-  }
-
-  // The path is new on this disk, but the shared state has twins that are like it. The edit applies to those.
-  const alikeTwins = twinSets(localPath).twins.filter(({ item }) => now && isAlike(item, now))
-  if (alikeTwins.length > 0) return alikeTwins.map(({ path }, at) => ({ ...edit, path, from: origins[at] }))
-
-  // Otherwise choose a stored path for each origin. Origins that get the same path share one edit.
-  const originsByPath = Map.groupBy(origins, (origin) => storedPathOf(localPath, origin?.path ?? '', twinSets))
-  return Array.from(originsByPath, ([path, sharedOrigins]) => {
-    // `from` takes only one origin. A directory lists the others in `alsoFrom`.
-    const otherOrigins = sharedOrigins.slice(0, -1).filter((origin) => origin !== undefined)
-    const alsoFrom = now?.type === 'folder' ? otherOrigins : undefined
-    return { ...edit, path, from: sharedOrigins.at(-1), alsoFrom }
-  })
-}
-
-/**
- * The new tag of each local edit, joined from the tags of its stored edits. `storedEdits` has one list for each local
- * edit, while `storedTags` is flat and has one tag for each stored edit.
- */
-function localTagsOf(
-  edits: readonly Edit[],
-  storedEdits: readonly Edit[][],
-  storedTags: readonly (string | undefined)[],
-): (string | undefined)[] {
-  const localTags: (string | undefined)[] = []
-  let tagIndex = 0
-
-  for (const [editIndex, edit] of edits.entries()) {
-    const versions: StoredVersion[] = []
-    for (const { path } of storedEdits[editIndex]!) {
-      const tag = storedTags[tagIndex]
-      tagIndex++
-      if (tag !== undefined) versions.push({ path, tag })
-    }
-    localTags.push(joinTags(edit.path, versions))
-  }
-  return localTags
-}
-
-/**
- * The stored path for a new entry. Each name keeps the spelling that the shared state already has for it. Failing that,
- * it keeps its spelling in `origin`, the entry's path before a move.
- */
-function storedPathOf(path: string, origin: string, twinSets: TwinSets): string {
-  const { stored } = twinSets(path)
-  if (stored.length > 0) return stored.find((storedPath) => nameOf(storedPath) === nameOf(origin)) ?? stored[0]!
-
-  const isNameKept = nameOf(origin).normalize() === nameOf(path).normalize()
-  const name = isNameKept ? nameOf(origin) : nameOf(path)
-  const parent = storedPathOf(parentOf(path), parentOf(origin), twinSets)
-  return pathIn(parent, name)
 }

@@ -1,5 +1,6 @@
 // Checks ungrouped pins in a settled cluster, in addition to ../pool/ending.ts. Compares their records with the users'
-// requests, and with the roots and blocks on the disks.
+// requests, and with the roots and blocks on the disks. A `Pinned` (called `dag` here) is the workload's own log of some
+// content and its requests. A `Pin` is the cluster's record of that content.
 
 import type { PinInfo } from '../../../api/pins.ts'
 import { copiesOf, isWanted, offloadersOf, type Pin } from '../../../content/pins/pin.ts'
@@ -82,25 +83,11 @@ function usedBytesOf(peer: Peer): number {
  * Checks that an acknowledged pin request lasts until it is removed, and that a removal ends all earlier requests if
  * every member knew them (`isInformed`).
  */
-function checkRequests(
-  { faults }: World,
-  { name, requests, removals }: Pinned,
-  pin: Pin | undefined,
-  judged: Judged,
-): void {
+function checkRequests({ faults }: World, dag: Pinned, pin: Pin | undefined, judged: Judged): void {
+  const { name, requests, removals } = dag
   const wanted = pin ? copiesOf(pin) : 0
 
-  // Find the requests that must still be in force. Leave out requests from machines that lost their disk: one durable
-  // copy of the record suffices for an acknowledgement, and it may have been on that disk.
-  const standingRequests = requests.filter(
-    ({ peer, isDone, expires, startMs }) =>
-      isDone && !expires && !faults.wiped.has(peer.name) && removals.every(({ endMs }) => endMs < startMs),
-  )
-  // A machine's later request replaces its earlier one.
-  const latestRequests = standingRequests.filter(
-    (request) => !requests.some(({ peer, endMs }) => peer === request.peer && endMs > request.endMs),
-  )
-  const copies = Math.max(0, ...latestRequests.map((request) => request.copies))
+  const copies = Math.max(0, ...requestsInForce(dag, faults).map((request) => request.copies))
   if (copies > 0) {
     const sentence = `${name} has a request for ${copies} copies, but its record asks for ${wanted}`
     judged.check('a pin stays', wanted >= copies, sentence)
@@ -114,6 +101,20 @@ function checkRequests(
   }
 }
 
+/** The acknowledged requests for a DAG that nothing can have ended. */
+function requestsInForce({ requests, removals }: Pinned, faults: World['faults']): Pinned['requests'] {
+  return requests.filter((request) => {
+    if (!request.isDone || request.expires) return false
+
+    // One durable copy of the record suffices for an acknowledgement, and it may have been on a disk that was lost.
+    if (faults.wiped.has(request.peer.name)) return false
+
+    const followsAllRemovals = removals.every((removal) => removal.endMs < request.startMs)
+    const isReplaced = requests.some((other) => other.peer === request.peer && other.endMs > request.endMs)
+    return followsAllRemovals && !isReplaced
+  })
+}
+
 /**
  * Checks a pin's holders and their zones. `isRoomKnown` is false while members try to fetch a lost pin, which takes up
  * space. No member is then expected to have room for another copy.
@@ -125,8 +126,8 @@ function checkPlacement(
   { judged, isRoomKnown }: { judged: Judged; isRoomKnown: boolean },
 ): void {
   const staying = members.filter((peer) => !programOf(peer).isLeaving)
-  const holders = staying.filter(({ peer }) => pin.holders.includes(peer))
-  const others = staying.filter(({ peer }) => !pin.holders.includes(peer))
+  const holders = staying.filter(({ peer: id }) => pin.holders.includes(id))
+  const others = staying.filter(({ peer: id }) => !pin.holders.includes(id))
   const canTakeCopy = (peer: Peer): boolean =>
     !offloadersOf(pin).has(peer.peer) && peer.capacity - usedBytesOf(peer) >= dag.sizeBytes
   const candidates = isRoomKnown ? others.filter(canTakeCopy) : []
@@ -153,9 +154,11 @@ function placementFaultOf(
   const holderCountInZoneOf = ({ machine }: Peer): number =>
     holders.filter((holder) => holder.machine.zone === machine.zone).length
   const mostHoldersInOneZone = Math.max(0, ...holders.map(holderCountInZoneOf))
-  if (candidates.some((peer) => holderCountInZoneOf(peer) + 1 < mostHoldersInOneZone)) return 'could be in more zones'
+  // Moving a copy out of the fullest zone helps if the candidate's zone has at least two fewer: 2 + 0 becomes 1 + 1.
+  const wouldSpreadCopies = (candidate: Peer): boolean => mostHoldersInOneZone - holderCountInZoneOf(candidate) >= 2
+  if (candidates.some(wouldSpreadCopies)) return 'could be in more zones'
 
-  const isMember = (id: string): boolean => members.some(({ peer }) => peer === id)
+  const isMember = (id: string): boolean => members.some((member) => member.peer === id)
   if (!pin.holders.every(isMember)) return 'has a recorded holder that is not a member'
   return undefined
 }
@@ -163,8 +166,8 @@ function placementFaultOf(
 /** Checks that a pin's status names exactly the holders that have all its blocks. */
 async function checkStatus(members: readonly Peer[], dag: Pinned, pin: Pin, judged: Judged): Promise<void> {
   const info = await programOf(members[0]!).components.pins.status(dag.root)
-  const reportedHolders = members.filter(({ peer }) =>
-    info?.places.some((place) => place.peerId === peer && place.state === 'held'),
+  const reportedHolders = members.filter(({ peer: id }) =>
+    info?.places.some((place) => place.peerId === id && place.state === 'held'),
   )
   const actualHolders = members.filter((peer) => pin.holders.includes(peer.peer) && hasAllBlocks(peer, dag))
 

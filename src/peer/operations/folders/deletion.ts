@@ -33,7 +33,8 @@ export async function planDelete(nodes: Nodes, top: Directory | undefined, path:
     puts.push({ names, item: undefined, before: tagOf(shown) })
     if (!shown.below) continue
 
-    const children = shownIn(await nodes.rows(shown.below.names))
+    const rowsCid = shown.below.names
+    const children = shownIn(await nodes.rows(rowsCid))
     for (const child of children) toVisit.push({ names: [...names, child.name], shown: child })
   }
 
@@ -67,9 +68,8 @@ export async function planUndelete(
   const deletions = await findDeletions(nodes, top, path)
   const absentDeletions = deletions.filter(({ isAbsent }) => isAbsent)
 
-  // By default, choose the latest deletion of a path that is still absent, or else the latest deletion of all.
-  const candidates = absentDeletions.length > 0 ? absentDeletions : deletions
-  const lastMs = candidates.reduce((last, { atMs }) => Math.max(last, atMs), 0)
+  // Deletions that have been undone count only if there are no others.
+  const lastMs = lastDeletionMs(absentDeletions.length > 0 ? absentDeletions : deletions)
   const isChosen = ({ atMs }: Deletion) => (sinceMs === undefined ? atMs === lastMs : atMs >= sinceMs)
 
   const puts = deletions.filter(isChosen).flatMap(restoringPuts)
@@ -80,12 +80,19 @@ export async function planUndelete(
   return { puts, remaining: stillDeleted.length }
 }
 
+function lastDeletionMs(deletions: readonly Deletion[]): number {
+  return deletions.reduce((last, { atMs }) => Math.max(last, atMs), 0)
+}
+
 /** Throws TARGET_EXISTS. */
 function restoringPuts({ names, versions, obstacle }: Deletion): Put[] {
   if (obstacle) throw new FilesError('TARGET_EXISTS', `'${obstacle.join('/')}' exists again; rename or delete it first`)
 
   // `before: null` replaces nothing. A version that was a conflict copy is restored as one.
-  return versions.map(({ item, isCopy, atMs }) => ({ names, item, before: null, copyOfMs: isCopy ? atMs : undefined }))
+  return versions.map(({ item, isCopy: isConflictCopy, atMs }) => {
+    const copyOfMs = isConflictCopy ? atMs : undefined
+    return { names, item, before: null, copyOfMs }
+  })
 }
 
 interface Visit {
@@ -143,12 +150,13 @@ function isRestored({ live }: Row, versions: readonly Version[]): boolean {
 }
 
 function describeDeletion({ names, row, fileAbove }: Visit, versions: Version[]): Deletion {
-  // A deleted directory can be restored into an existing one, but a deleted file needs a free name.
-  const isTaken = hasFile(versions) ? isShown(row) : hasFile(row.live)
-  const obstacle = fileAbove ?? (isTaken ? names : undefined)
-  const isAbsent = !fileAbove && !isShown(row)
+  const deletion = { names, versions, atMs: versions[0]!.untilMs }
+  if (fileAbove) return { ...deletion, isAbsent: false, obstacle: fileAbove }
 
-  return { names, versions, atMs: versions[0]!.untilMs, isAbsent, obstacle }
+  // A deleted file needs a free name. A deleted directory can also be restored into an existing directory.
+  const existsNow = isShown(row)
+  const isNameTaken = hasFile(versions) ? existsNow : hasFile(row.live)
+  return { ...deletion, isAbsent: !existsNow, obstacle: isNameTaken ? names : undefined }
 }
 
 function hasFile(entries: readonly Entry[]): boolean {

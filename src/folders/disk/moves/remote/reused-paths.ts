@@ -21,14 +21,14 @@ interface ReusedPathsDeps extends DiskParts {
 export class ReusedPaths {
   readonly #deps: ReusedPathsDeps
   /** Indexed directories for which another version has been queued. */
-  readonly #due = new Set<string>()
-  /** False while the queue may have directories from before this process started, which `#due` lacks. */
-  #hasReadQueue: boolean
+  readonly #dueDirectories = new Set<string>()
+  /** True while the queue may have directories from before this process started. */
+  #mustReadQueue: boolean
 
   constructor(deps: ReusedPathsDeps) {
     this.#deps = deps
     const queuedDirectoriesAndDeletions = deps.index.missing.others
-    this.#hasReadQueue = queuedDirectoriesAndDeletions === 0
+    this.#mustReadQueue = queuedDirectoriesAndDeletions > 0
 
     deps.index.onWrite((change) => {
       if ('wanted' in change) this.#markIfReplaced(change.wanted)
@@ -40,20 +40,19 @@ export class ReusedPaths {
    * which their moves are found.
    */
   async follow(options: Abortable): Promise<void> {
-    const { index, destinations, exclusions, inspector, parents, pendingFollowers, placer, turns } = this.#deps
+    const { destinations, exclusions, inspector, parents, pendingFollowers, placer, turns } = this.#deps
 
-    if (!this.#hasReadQueue) for (const wanted of index.queuedWrites()) this.#markIfReplaced(wanted)
-    this.#hasReadQueue = true
-    if (this.#due.size === 0) return
+    this.#readQueueOnce()
+    if (this.#dueDirectories.size === 0) return
 
     // Find out which of the directories were moved, and where to.
-    const newPaths = await destinations.locateReplaced([...this.#due])
+    const newPaths = await destinations.locateReplaced([...this.#dueDirectories])
     // Reload the ignore rules, since one that names a directory may have been updated along with its move.
     if (newPaths.size > 0) await exclusions.read(options)
-    const directories = await inspector.at([...newPaths.keys()])
-    this.#due.clear()
+    const oldDirectories = await inspector.at([...newPaths.keys()])
+    this.#dueDirectories.clear()
 
-    const replacements = this.#queuedReplacements(directories)
+    const replacements = this.#queuedReplacements(oldDirectories)
     if (replacements.length === 0) return
     const moves = new Map(replacements.map(({ path }) => [path, newPaths.get(path)!]))
 
@@ -64,16 +63,19 @@ export class ReusedPaths {
     // Save the list of followers before anything is moved.
     await pendingFollowers.note(found).catch((error: unknown) => {
       // Try again in the next pass, which would otherwise apply the directories and leave no trace of their moves.
-      for (const path of moves.keys()) this.#due.add(path)
+      for (const path of moves.keys()) this.#dueDirectories.add(path)
       throw error
     })
 
     // Record the directories' new versions before moving, so that the moves are never tried twice, even after a crash.
     // If two directories were swapped, a second attempt would move their files back.
-    const results = await Promise.allSettled(replacements.map((wanted) => placer.place(wanted)))
+    const recordVersion = (wanted: Wanted) => placer.place(wanted)
+    const results = await Promise.allSettled(replacements.map(recordVersion))
     const areRecorded = results.every(({ status }) => status === 'fulfilled')
+    if (!areRecorded) return
 
-    if (areRecorded) await pendingFollowers.move(found, (path) => parents.need(path))
+    const makeDirectory = (path: string) => parents.need(path)
+    await pendingFollowers.move(found, makeDirectory)
   }
 
   /** The queued directories that will replace these ones. Skips a directory that is no longer the indexed one. */
@@ -90,8 +92,15 @@ export class ReusedPaths {
     return replacements
   }
 
+  #readQueueOnce(): void {
+    if (!this.#mustReadQueue) return
+
+    for (const wanted of this.#deps.index.queuedWrites()) this.#markIfReplaced(wanted)
+    this.#mustReadQueue = false
+  }
+
   #markIfReplaced({ path, item }: Wanted): void {
-    if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#due.add(path)
+    if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#dueDirectories.add(path)
   }
 
   /** `moves` has the new path of each directory, by its old one. */
