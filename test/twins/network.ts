@@ -3,7 +3,8 @@
 import { seededRandom } from '../../src/base/random.ts'
 import type { PeerId, PeerInfo } from '../../src/core/peer.ts'
 import type { PeerClock } from '../../src/lab/sim/clock.ts'
-import { Fabric, type Stream, type Uplink } from '../../src/lab/sim/fabric.ts'
+import type { Stream, Uplink } from '../../src/lab/sim/connection.ts'
+import { Fabric } from '../../src/lab/sim/fabric.ts'
 import { SimulatedNetwork } from '../../src/lab/sim/network.ts'
 import type { VirtualClock } from './clock.ts'
 

@@ -5,8 +5,9 @@
 import type { PeerId } from '../../core/peer.ts'
 import type { Broadcast } from '../../core/ports.ts'
 import { networkLimits } from '../../network/p2p/limits.ts'
+import type { Host } from './connection.ts'
 import { SimError } from './errors.ts'
-import type { Fabric, Host } from './fabric.ts'
+import type { Fabric } from './fabric.ts'
 
 type Listener = (message: { from: PeerId; bytes: Uint8Array }) => void
 

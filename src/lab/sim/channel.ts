@@ -6,8 +6,8 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import type { Host, SimulatedConnection, Stream } from './connection.ts'
 import { SimError } from './errors.ts'
-import type { Host, SimulatedConnection, Stream } from './fabric.ts'
 
 /** The send window: a write blocks while the other side has more than this many bytes left to read. */
 const windowBytes = 256 * 1024

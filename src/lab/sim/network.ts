@@ -11,8 +11,9 @@ import { times } from '../../core/times.ts'
 import type { StoredSecrets } from '../../peer/node/stored-secrets.ts'
 import { SimulatedStream } from './channel.ts'
 import type { PeerClock } from './clock.ts'
+import type { Host, Machine, SimulatedConnection, Stream } from './connection.ts'
 import { SimError } from './errors.ts'
-import type { Fabric, Host, Machine, SimulatedConnection, Stream } from './fabric.ts'
+import type { Fabric } from './fabric.ts'
 
 type PeerListener = (event: { peer: PeerId; connected: boolean }) => void
 

@@ -12,15 +12,11 @@
 import { chmod, mkdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { MountInfo, RemovedMount } from '../../api/mounts.ts'
-import { abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
-import { sleep } from '../../base/clock.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
-import { platform } from '../../base/platform.ts'
 import { Turns } from '../../base/turns.ts'
 import { describe } from '../../content/files/system/disk.ts'
-import { machineOf } from '../../folders/map/entries.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { localName } from '../fuse/paths.ts'
 import type { Pending } from '../fuse/protocol.ts'
@@ -29,14 +25,16 @@ import { startOf } from '../home/process-start.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import { MountChild } from './child.ts'
 import { attachFolder, awaitFolder, type FindFolderDeps, openFolderOf, routeOf } from './find-folder.ts'
-import { clearDeadMount, isPotluckMount, systemMounts, unmount } from './kernel.ts'
+import { clearDeadMount, isPotluckMount, unmount } from './kernel.ts'
 import { mountTimes } from './limits.ts'
+import { arrivalIn, hasFilesInMountPoint, mayExist } from './local-files.ts'
+import { asMountError, hasOtherProblems, type MountStatus, mountInfoOf } from './mount-info.ts'
 import { hasEntries, takeIn, whileUnsealed } from './mount-point.ts'
 import type { MountedFolderDeps } from './mounted-folder.ts'
 import { notEmpty, prepareDirectory, volumeOf } from './places.ts'
 import { rescueStaged } from './rescue.ts'
 import { deleteMountRow, type MountRow, putMountRow } from './rows.ts'
-import { missingFuseText } from './text.ts'
+import { awaitPreviousProcess, catchUp, withMountDeadline } from './waits.ts'
 
 export type MountDeps = MountedFolderDeps &
   FindFolderDeps &
@@ -53,7 +51,7 @@ export class Mount {
   #child: MountChild | undefined
   /** What the child process last reported about its staged changes and local files. */
   #childReport: Pending | undefined
-  #state: Exclude<MountInfo['state'], 'unmounted'> = 'stopped'
+  #state: MountStatus['state'] = 'stopped'
   #failure: Error | undefined
   #failuresInARow = 0
   #mountedAtMs = 0
@@ -71,31 +69,14 @@ export class Mount {
   }
 
   get info(): MountInfo {
-    const { name, path, isReadOnly, isWanted } = this.row
-    const staged = this.#stagedCount
-    const failureText = this.#failure?.message
-    const status = isWanted
-      ? { state: this.#state, ...(failureText && { why: failureText }) }
-      : { state: 'unmounted' as const }
-
-    // A running child process reports the local files, and why changes are not shared. Without one, the row has the
-    // last report of the files, and the reason is the mount's own failure.
-    const report = this.#childReport
-    const local = report ? report.local : this.row.local
-    const notSharedText = report ? report.why : failureText
-
-    return {
-      name: this.folder?.options.name ?? name,
-      path,
-      readOnly: isReadOnly,
-      ...status,
-      staged,
-      open: this.#childReport?.open ?? 0,
-      ...(staged !== 0 && notSharedText && { stagedWhy: notSharedText }),
-      ...(local && { localIn: this.#localDirectory }),
-      ...(local && local.stranded.length > 0 && { stranded: local.stranded }),
-      ...(local?.heldBack && { heldBack: local.heldBack }),
-    }
+    return mountInfoOf(this.row, {
+      state: this.#state,
+      failureText: this.#failure?.message,
+      report: this.#childReport,
+      staged: this.#stagedCount,
+      folderName: this.folder?.options.name,
+      localDirectory: this.#localDirectory,
+    })
   }
 
   get #localDirectory(): string {
@@ -113,9 +94,9 @@ export class Mount {
    */
   mount(wanted: Pick<MountRow, 'path' | 'isReadOnly'>, signal: AbortSignal): Promise<void> {
     return this.#turns.run(async () => {
-      const { path, isReadOnly, isWanted } = this.row
+      const previous = { path: this.row.path, isReadOnly: this.row.isReadOnly, isWanted: this.row.isWanted }
       await this.#cleanUpIfEnded()
-      if (this.#state === 'mounted' && wanted.isReadOnly === isReadOnly) return
+      if (this.#state === 'mounted' && wanted.isReadOnly === previous.isReadOnly) return
 
       await this.#endChild({ force: false })
       Object.assign(this.row, wanted, { isWanted: true })
@@ -123,14 +104,14 @@ export class Mount {
       this.#state = 'mounting'
 
       try {
-        await this.#mount(AbortSignal.any([signal, this.#stopping.signal]), {
+        await this.#attemptMount(AbortSignal.any([signal, this.#stopping.signal]), {
           withParents: true,
-          takesIn: isWanted && path === wanted.path,
+          takesIn: previous.isWanted && previous.path === wanted.path,
         })
       } catch (error) {
         await this.#endChild({ force: true })
-        await this.#save({ path, isReadOnly, isWanted })
-        await this.#tidy()
+        await this.#save(previous)
+        await this.#releaseUnneeded()
         void this.#reconcile()
         throw asMountError(error)
       }
@@ -142,7 +123,7 @@ export class Mount {
     return this.#turns.run(async () => {
       await this.#endChild({ force })
       await this.#save({ isWanted: false })
-      await this.#tidy()
+      await this.#releaseUnneeded()
 
       const { name, path, staged, stagedWhy, localIn } = this.info
       const { folder } = this
@@ -172,7 +153,7 @@ export class Mount {
     if (this.#state === 'mounted' && !(await isPotluckMount(this.row.path))) await this.#reconcile()
 
     const hasOnlyLocalFiles = !this.row.isWanted && this.row.local && this.row.staged === 0
-    if (hasOnlyLocalFiles) await this.#turns.run(() => this.#tidy())
+    if (hasOnlyLocalFiles) await this.#turns.run(() => this.#releaseUnneeded())
   }
 
   /** Tries now to share the changes of closed files. */
@@ -181,7 +162,7 @@ export class Mount {
 
     // Files may have been saved in the bare mount point. Mounting again takes them in, so that they can be shared.
     const shouldBeMounted = this.row.isWanted && this.#state !== 'mounted'
-    if (shouldBeMounted && (await this.#hasFilesInMountPoint())) {
+    if (shouldBeMounted && (await hasFilesInMountPoint(this.row))) {
       if (this.#state === 'stopped') this.#state = 'mounting'
       await this.#reconcile()
     }
@@ -217,11 +198,7 @@ export class Mount {
     return this.#childReport?.paths ?? this.row.staged
   }
 
-  /** True if files were saved in the mount point while nothing was mounted there. */
-  async #hasFilesInMountPoint(): Promise<boolean> {
-    const isMountPoint = (await systemMounts()).some(({ path }) => path === this.row.path)
-    return !isMountPoint && (await hasEntries(this.row.path))
-  }
+  // --- Reaching the wanted state.
 
   /** Brings the mount into the state that its row asks for, and retries later if that fails. Never throws. */
   #reconcile(): Promise<void> {
@@ -231,7 +208,7 @@ export class Mount {
       if (signal.aborted || this.isForgotten) return
 
       try {
-        await this.#step(signal)
+        await this.#reconcileOnce(signal)
       } catch (error) {
         if (!signal.aborted) this.#retryAfter(asMountError(error))
       }
@@ -241,7 +218,7 @@ export class Mount {
   }
 
   /** One attempt to reach the wanted state. It throws if the attempt should be repeated. */
-  async #step(signal: AbortSignal): Promise<void> {
+  async #reconcileOnce(signal: AbortSignal): Promise<void> {
     const hasCrashed = await this.#cleanUpIfEnded()
     if (hasCrashed) throw new NodeError('MOUNT_FAILED', 'the process of the mount has ended')
 
@@ -249,14 +226,14 @@ export class Mount {
       if (this.#child) await this.#reopenFolderIfClosed(signal)
       if (this.#state === 'mounted') return await this.#trackFolder(await awaitFolder(this.#deps, this.row, signal))
 
-      if (!this.#child) await this.#awaitPreviousProcess(signal)
+      if (!this.#child) await awaitPreviousProcess(this.#deps.clock, this.row, signal)
       // Start the process first, so that staged changes are shared even if mounting fails.
       if (this.#stagedCount !== 0) await this.#startChild(signal)
 
       const shouldMount = this.row.isWanted && this.#state !== 'stopped'
-      if (shouldMount) await this.#mount(signal, { withParents: false, takesIn: true })
+      if (shouldMount) await this.#attemptMount(signal, { withParents: false, takesIn: true })
     } finally {
-      await this.#tidy()
+      await this.#releaseUnneeded()
     }
   }
 
@@ -309,7 +286,7 @@ export class Mount {
    * Makes one attempt to mount. With `withParents`, missing parent directories are created. With `takesIn`, files in
    * the mount point are moved to the mount's local files, instead of preventing the mount.
    */
-  async #mount(signal: AbortSignal, how: { withParents: boolean; takesIn: boolean }): Promise<void> {
+  async #attemptMount(signal: AbortSignal, how: { withParents: boolean; takesIn: boolean }): Promise<void> {
     const { clock } = this.#deps
     const { path, name, isReadOnly } = this.row
 
@@ -322,7 +299,9 @@ export class Mount {
       if (how.takesIn && (await hasEntries(path))) await this.#takeIn(child)
       // Check again, since files may have been saved in the mount point meanwhile.
       if (!(await prepareDirectory(this.#deps, this.row, how))) throw notEmpty(path)
-      await this.#withDeadline(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
+      await withMountDeadline(this.#deps.clock, mountTimes.startMs, signal, () =>
+        child.calls.mount({ path, name, isReadOnly }),
+      )
     }
 
     // The row keeps the file system that contains the mount point, to notice later if that disk is not mounted.
@@ -347,17 +326,13 @@ export class Mount {
 
   /** Moves the files in the mount point to the local files, and has the child process look at them. */
   async #takeIn(child: MountChild): Promise<void> {
-    const { state: shared, options } = this.folder ?? {}
-    const hasFile = async (path: string): Promise<boolean> => {
-      const shown = await shared?.nodes.shownAt(shared.state.top, path.split('/'))
-      return shown !== undefined && shown.item.type !== 'folder'
-    }
-    const arrival = { machine: machineOf({ writer: options?.writer ?? '' }), atMs: this.#deps.clock.nowMs(), hasFile }
-
+    const arrival = arrivalIn(this.folder, this.#deps.clock)
     await takeIn(this.row.path, this.#localDirectory, arrival).finally(async () =>
       this.#setChildReport(await child.calls.takeIn()),
     )
   }
+
+  // --- The child process.
 
   async #startChild(signal: AbortSignal): Promise<MountChild> {
     if (this.#child) return this.#child
@@ -366,37 +341,26 @@ export class Mount {
       await mkdir(dirname(this.#stagingDirectory), { mode: 0o700 })
     const folder = await attachFolder(this.#deps, this.row, signal)
     await this.#trackFolder(folder)
-    await this.#catchUp(folder, signal)
+    await catchUp(this.#deps.clock, folder, signal)
 
     return await this.#launchChild(signal)
-  }
-
-  /** Waits a limited time for the folder to catch up with the other machines. */
-  async #catchUp(folder: OpenFolder, signal: AbortSignal): Promise<void> {
-    try {
-      await this.#withDeadline(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal))
-    } catch {
-      signal.throwIfAborted()
-      // Keep waiting if this machine has no state of the folder yet, or the mount would look empty.
-      if (!folder.state.cid) await folder.catchUp(signal)
-    }
   }
 
   /** Starts the process, records it in the row, and has it open the staging directory. A failure undoes all that. */
   async #launchChild(signal: AbortSignal): Promise<MountChild> {
     // While the child runs, the stored count is unknown (null), so that its changes are looked for after a crash.
-    const { staged } = this.row
+    const stagedBefore = this.row.staged
     const child = this.#spawn()
     try {
       const { pid } = child
       const running = pid ? { pid, started: await startOf(pid) } : undefined
       await this.#save({ staged: null, process: running })
-      this.#childReport = await this.#withDeadline(mountTimes.startMs, signal, () =>
+      this.#childReport = await withMountDeadline(this.#deps.clock, mountTimes.startMs, signal, () =>
         child.calls.open(this.#stagingDirectory),
       )
     } catch (error) {
       await child.close()
-      await this.#save({ staged, process: undefined })
+      await this.#save({ staged: stagedBefore, process: undefined })
       throw error
     }
 
@@ -410,6 +374,8 @@ export class Mount {
   #spawn(): MountChild {
     const deps = this.#deps
     const { row } = this
+
+    // Each operation of the child first waits for the folder, which may be in the middle of being reopened.
     const run: MountDeps['operations']['run'] = (options, work) =>
       deps.operations.run(options, async (signal) => {
         await this.#trackFolder(await awaitFolder(deps, row, signal))
@@ -447,43 +413,30 @@ export class Mount {
     const before = this.#childReport
     this.#childReport = pending
 
-    const isStrandedSame = `${pending?.local?.stranded}` === `${before?.local?.stranded}`
-    if (pending?.why !== before?.why || !isStrandedSame) this.#deps.onNews()
+    if (hasOtherProblems(before, pending)) this.#deps.onNews()
 
-    const isAllSharedNow = pending?.paths === 0 && before?.paths
+    const hadStagedChanges = (before?.paths ?? 0) > 0
+    const isAllSharedNow = hadStagedChanges && pending?.paths === 0
     if (isAllSharedNow && this.#state !== 'mounted') void this.#reconcile()
-  }
-
-  /** Waits for the mount process that a killed peer left behind to exit, and removes its dead mount. */
-  async #awaitPreviousProcess(signal?: AbortSignal): Promise<void> {
-    if (!this.row.process) return
-
-    const { pid, started } = this.row.process
-    for (let ms = 0; started && (await startOf(pid)) === started; ms += mountTimes.handOverPollMs) {
-      if (ms >= mountTimes.handOverMs)
-        throw new NodeError('MOUNT_BUSY', `the mount's previous process (${pid}) is still running`)
-      await sleep(this.#deps.clock, mountTimes.handOverPollMs, signal)
-    }
-
-    await clearDeadMount(this.row.path)
   }
 
   /** Unmounts, shares changes until a deadline, and ends the process. If it throws MOUNT_BUSY, nothing has changed. */
   async #endChild(how: { force: boolean }): Promise<void> {
     const child = this.#child
-    if (!child) return await this.#awaitPreviousProcess(this.#stopping.signal)
+    if (!child) return await awaitPreviousProcess(this.#deps.clock, this.row, this.#stopping.signal)
 
     if (this.#state === 'mounted') {
       if (!child.hasEnded) await unmount(this.row.path, how)
       this.#state = 'mounting'
     }
 
-    const finalReport = await this.#withDeadline(mountTimes.flushMs, undefined, async () => {
+    const finalReport = await withMountDeadline(this.#deps.clock, mountTimes.flushMs, undefined, async () => {
       await child.calls.finish()
       return await child.calls.flush()
     }).catch(logged(this.#deps.log, 'share the changes of a mount'))
 
-    const { local } = finalReport ?? this.#childReport ?? this.row
+    const lastReport = finalReport ?? this.#childReport
+    const local = lastReport ? lastReport.local : this.row.local
     this.#child = undefined
     this.#childReport = undefined
     await child.close()
@@ -491,11 +444,13 @@ export class Mount {
     await this.#save({ staged: finalReport?.paths ?? null, local, process: undefined })
   }
 
+  // --- Cleaning up, and the stored row.
+
   /**
    * Ends the child process if nothing is mounted or staged. If the user has unmounted the folder, also restores the
    * mount point's mode, and deletes the mount once it has no staged changes or local files.
    */
-  async #tidy(): Promise<void> {
+  async #releaseUnneeded(): Promise<void> {
     const isChildIdle = this.#child && this.#state !== 'mounted' && this.#stagedCount === 0
     if (isChildIdle) await this.#endChild({ force: true })
 
@@ -542,28 +497,4 @@ export class Mount {
   #saveOrLog(changes: Partial<MountRow>): Promise<void> {
     return this.#save(changes).catch(logged(this.#deps.log, 'store the state of a mount'))
   }
-
-  #withDeadline<T>(
-    limitMs: number,
-    signal: AbortSignal | undefined,
-    work: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    return withDeadline(this.#deps.clock, limitMs, 'the mount', (signal) => abortable(work(signal), signal), { signal })
-  }
-}
-
-/** False only if the path is known not to exist. */
-async function mayExist(path: string): Promise<boolean> {
-  try {
-    return Boolean(await describe(path))
-  } catch (error) {
-    return codeOf(error) !== 'NOT_FOUND_PATH'
-  }
-}
-
-function asMountError(error: unknown): Error {
-  if (error instanceof CodedError) return error
-
-  const missing = missingFuseText(platform.name, codeOf(error), sentenceOf(error))
-  return new NodeError(missing ? 'MOUNT_UNSUPPORTED' : 'MOUNT_FAILED', missing ?? sentenceOf(error), { cause: error })
 }

@@ -9,15 +9,10 @@ import { sha256 } from '../../../core/block.ts'
 import { decodeSecrets, type Secrets, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
 import { ledgerRows } from '../../../network/rights/ledger.ts'
 import { type Config, mergeConfig } from '../../../peer/home/config.ts'
+import { assembleOnline } from '../../../peer/node/assemble-online.ts'
 import { expectedByInvite } from '../../../peer/node/expected-members.ts'
 import type { Alert, AlertPorts } from '../../../peer/node/observer.ts'
-import {
-  assembleOnline,
-  type Environment,
-  type Online,
-  type OnlineHost,
-  type OnlinePorts,
-} from '../../../peer/node/online.ts'
+import type { Environment, Online, OnlineHost, OnlinePorts } from '../../../peer/node/online.ts'
 import { createLocalPeer, type LocalPeer } from '../../../peer/operations/local-peer.ts'
 import type { MachinePorts } from '../cluster.ts'
 import type { UserDisk } from '../folders/user-disk.ts'

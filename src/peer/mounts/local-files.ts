@@ -1,0 +1,35 @@
+// Checks for files that exist only on this machine, such as those saved in a mount point while nothing was mounted.
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { describe } from '../../content/files/system/disk.ts'
+import { machineOf } from '../../folders/map/entries.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { systemMounts } from './kernel.ts'
+import { hasEntries, type takeIn } from './mount-point.ts'
+import type { MountRow } from './rows.ts'
+
+/** True if files were saved in the mount point while nothing was mounted there. */
+export async function hasFilesInMountPoint(row: MountRow): Promise<boolean> {
+  const isMountPoint = (await systemMounts()).some(({ path }) => path === row.path)
+  return !isMountPoint && (await hasEntries(row.path))
+}
+
+/** Describes to `takeIn` the folder that the files of a mount point are moved into. */
+export function arrivalIn(folder: OpenFolder | undefined, clock: Clock): Parameters<typeof takeIn>[2] {
+  const { state: shared, options } = folder ?? {}
+  const hasFile = async (path: string): Promise<boolean> => {
+    const shown = await shared?.nodes.shownAt(shared.state.top, path.split('/'))
+    return shown !== undefined && shown.item.type !== 'folder'
+  }
+
+  return { machine: machineOf({ writer: options?.writer ?? '' }), atMs: clock.nowMs(), hasFile }
+}
+
+/** False only if the path is known not to exist. */
+export async function mayExist(path: string): Promise<boolean> {
+  try {
+    return Boolean(await describe(path))
+  } catch (error) {
+    return codeOf(error) !== 'NOT_FOUND_PATH'
+  }
+}

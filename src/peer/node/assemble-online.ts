@@ -1,0 +1,113 @@
+// Opens the parts of an online peer (online.ts) in the order in which they depend on each other, and starts their
+// background work.
+import type { Scope } from '../../base/scope.ts'
+import { runWorkers } from '../../base/worker.ts'
+import { Collecting } from '../../content/store/collecting.ts'
+import { blockSpace } from '../../content/store/disk-space.ts'
+import type { Calls } from '../../core/ports.ts'
+import { isAddress } from '../../network/p2p/addresses.ts'
+import { HubIndex } from '../../network/routing/hub-index.ts'
+import type { Config } from '../home/config.ts'
+import { clusterTables } from '../home/tables.ts'
+import { prepareArrival } from './arriving.ts'
+import { componentPorts, folderPorts, spacePorts } from './component-ports.ts'
+import { changeParts, componentSettings } from './component-settings.ts'
+import { openFolders } from './folders.ts'
+import { KnownHubs } from './known-hubs.ts'
+import { MachineNameSync } from './machines.ts'
+import { observe, openMemberCalls } from './member-calls.ts'
+import { openObjects } from './objects.ts'
+import { fetchLate, type Online, type OnlinePorts } from './online.ts'
+import { offerRecovery } from './recovery.ts'
+import { announceKept } from './roots.ts'
+import { openClusterSecrets } from './rotate.ts'
+import { runStoreWorkers } from './store-workers.ts'
+import { uptimeTable, uptimeWorker } from './uptime.ts'
+
+/** Wires everything above the ports, and starts it. The result takes over the scope. */
+export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
+  const { home, host, store, activity, clock, random, log } = deps
+  let inForce = config
+  const settings = (): Config => inForce
+
+  // After a join, this withdraws folder definitions and publications. It must precede opening the records.
+  await prepareArrival(store)
+
+  // Members, records, pins and the block exchange.
+  const hubs = openHubs(deps, config)
+  const collecting = new Collecting({ store, space: () => blockSpace({ home, store }), clock, log }, config)
+  const space = spacePorts(deps, collecting)
+  const components = scope.use(await deps.assemble(componentPorts(deps, hubs, space), componentSettings(deps, config)))
+  const { members, ledger, records, vault } = components
+
+  // Folders and buckets. Only a member has them.
+  // The folders and the buckets need each other, so the folders get the calls of the staging protocol later.
+  let staging: Calls | undefined
+  const folders = await openFolders(folderPorts(deps, space, { settings, staging: () => staging }), components)
+  if (folders) scope.use(folders)
+
+  const { diskFreeBytes, onReleased } = space
+  const objectPorts = { store, components, settings, diskFreeBytes, onReleased, activity, clock, random, log }
+  const objectStorage = folders && (await openObjects({ ...objectPorts, folders }, scope))
+  staging = objectStorage?.calls
+  scope.defer(offerRecovery(host, components, folders?.private, () => inForce['lock.rescue']))
+
+  // The cluster's secret, and the other machines.
+  const table = store.table(clusterTables.members)
+  scope.defer(host.onOwnCopy((place) => members.noteDuplicate(place)))
+  const secrets = await openClusterSecrets({ home, host, components, table, clock, random, log }, config, scope)
+  const knownHubs = scope.use(new KnownHubs({ host, members, table, log }, config))
+  const machines = scope.use(new MachineNameSync({ members, ledger, records, vault, table }, config))
+  records.votes.useNames(machines.names)
+
+  const memberCalls = await openMemberCalls(deps, components, scope, fetchLate)
+  const problemCalls = await observe(deps.observer, components, scope)
+
+  // Background work.
+  const pinAnnouncer = announceKept(store.pins, components.announcer, { isUrgent: components.publicPins !== undefined })
+  const uptimeDeps = { table: store.table(uptimeTable), activity, clock, log }
+  // The uptime is measured to suggest a value for the setting `presence`, which is empty until the user has chosen one.
+  const isPresenceUnset = (): boolean => inForce.presence === ''
+  const uptime = scope.use(uptimeWorker(uptimeDeps, isPresenceUnset))
+  const storeLoops = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
+  const housekeeping = runWorkers(scope, { clock, log, activity }, [machines, pinAnnouncer, uptime, ...secrets.workers])
+
+  const closing = scope.move()
+  return {
+    host,
+    components,
+    folders,
+    objects: objectStorage?.objects,
+    machines,
+    ...memberCalls,
+    problemCalls,
+    hubs,
+    knownHubs,
+    loops: [...host.loops, ...components.loops, ...(objectStorage?.loops ?? []), ...storeLoops, ...housekeeping],
+    rotations: secrets.rotations,
+    access: secrets.access,
+    log,
+    async change(config) {
+      const isPresenceNew = config.presence !== inForce.presence
+      await changeParts({ host, hubs, components, machines, collecting }, config)
+      inForce = config
+      deps.activities?.machine.note()
+
+      // Update the voters before returning, because the user may put the machine to sleep right afterwards.
+      if (isPresenceNew) await records.votes.followPresence({})
+    },
+    collectSoon: () => collecting.soon(),
+    finishDeletionsSoon: () => collecting.finishDeletionsSoon(),
+    [Symbol.asyncDispose]: () => closing.close(),
+  }
+}
+
+function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {
+  const token = () => host.hubTokens()?.[0]
+  const { neighborhood } = host
+
+  return new HubIndex(
+    { network: host.network, fetch: fetchLate, isAddress, neighborhood, token, clock, log, onSelf: host.suspectCopyAt },
+    { hubs: config.hubs, kind: config.network },
+  )
+}

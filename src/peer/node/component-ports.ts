@@ -1,0 +1,100 @@
+// Selects the dependencies that an online peer passes to its components and to its folders.
+import { measureDag } from '../../content/files/read/dag.ts'
+import type { Collecting } from '../../content/store/collecting.ts'
+import { blockSpace, spareOf } from '../../content/store/disk-space.ts'
+import type { Store } from '../../content/store/open.ts'
+import { PendingWrites } from '../../core/pending-writes.ts'
+import { publicHttps } from '../../network/p2p/public-https.ts'
+import type { HubIndex } from '../../network/routing/hub-index.ts'
+import { removable as removableOnFullDisk } from '../home/reserve.ts'
+import { clusterTables } from '../home/tables.ts'
+import type { Ports } from './assemble.ts'
+import type { FoldersPorts } from './folders.ts'
+import { formerRightsTable } from './former-rights.ts'
+import type { OnlinePorts } from './online.ts'
+import { rootsOf } from './roots.ts'
+
+/** The disk space accounting that folders, buckets and replicas share. */
+interface SpacePorts {
+  diskFreeBytes: () => Promise<number>
+  pendingWrites: PendingWrites
+  onReleased: () => void
+}
+
+export function spacePorts({ home, store }: OnlinePorts, collecting: Collecting): SpacePorts {
+  return {
+    diskFreeBytes: async () => spareOf(await blockSpace({ home, store })),
+    pendingWrites: new PendingWrites(),
+    onReleased: () => collecting.soon(),
+  }
+}
+
+export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePorts): Ports {
+  const { host, store, readable, environment, linksOf, activities, activity, clock, random, log } = deps
+
+  return {
+    network: host.network,
+    dht: host.dht,
+    broadcast: host.broadcast,
+    signer: host.signer,
+    admission: host.admission,
+    envelopes: host.envelopes,
+    hubs,
+
+    store,
+    readable,
+    linksOf,
+    roots: removableOnFullDisk(rootsOf(store.pins), environment),
+    https: publicHttps(),
+    measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
+    diskFreeBytes: space.diskFreeBytes,
+    pendingWrites: space.pendingWrites,
+    onReleased: space.onReleased,
+    storedBytes: () => store.stats().bytes,
+
+    tables: tablesOf(store),
+    copyLog: store.pins.log,
+    lockTable: store.table('locks'),
+    formerTable: store.table(formerRightsTable),
+
+    activities,
+    activity,
+    clock,
+    random,
+    log,
+  }
+}
+
+export function folderPorts(
+  deps: OnlinePorts,
+  { pendingWrites, onReleased }: SpacePorts,
+  { settings, staging }: Pick<FoldersPorts, 'settings' | 'staging'>,
+): FoldersPorts {
+  return {
+    home: deps.home,
+    store: deps.store,
+    openDisk: deps.openDisk,
+    requireDirectory: deps.requireDirectory,
+    pendingWrites,
+    onReleased,
+    settings,
+    staging,
+    beforeFolderRename: deps.beforeFolderRename,
+    beforeSnapshot: deps.beforeSnapshot,
+    observer: deps.observer,
+    activities: deps.activities,
+    clock: deps.clock,
+    random: deps.random,
+    log: deps.log,
+  }
+}
+
+function tablesOf(store: Store): Ports['tables'] {
+  return {
+    announcements: store.table('announcements'),
+    ipns: store.table('ipns'),
+    members: store.table(clusterTables.members),
+    records: store.table(clusterTables.records),
+    pins: store.table(clusterTables.pins),
+  }
+}

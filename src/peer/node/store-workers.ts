@@ -1,0 +1,35 @@
+// Starts the background work on the store of an online peer: garbage collection, scrubbing and watching the disks.
+import type { Scope } from '../../base/scope.ts'
+import type { Worker, WorkerLoop } from '../../base/worker.ts'
+import { runWorkers } from '../../base/worker.ts'
+import type { Collecting } from '../../content/store/collecting.ts'
+import { DiskMonitor } from '../../content/store/disks/monitor.ts'
+import { MissingFiles } from '../../content/store/missing.ts'
+import { Scrub } from '../../content/store/scrub.ts'
+import type { Online, OnlineDeps } from './online.ts'
+import { StoreWatch } from './store-watch.ts'
+
+export function runStoreWorkers(
+  { home, store, pieces, environment, activities, clock, log }: OnlineDeps,
+  { collecting, folders, repair }: Pick<Online, 'folders'> & { collecting: Collecting; repair: () => void },
+  scope: Scope,
+): WorkerLoop[] {
+  const scrub = new Scrub({ store, table: store.table('scrub'), onRot: repair, activities, clock, log })
+  const missingFiles = new MissingFiles({ store, onMissing: repair, clock, log })
+  const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
+  const diskWorkers: Worker[] = [collecting, missingFiles, disks]
+
+  const events = environment.diskEvents
+  if (activities && events) {
+    const folderPaths = (): string[] => folders?.all().flatMap(({ options }) => options.path ?? []) ?? []
+    diskWorkers.push(scope.use(new StoreWatch({ home, store, activities, events, folderPaths, clock })))
+  }
+
+  // A worker that is given an activity rests while that part of the peer is idle. Without disk events, the workers that
+  // watch the disks get none, because they must keep polling.
+  const diskActivity = events ? activities?.store : undefined
+  const diskLoops = runWorkers(scope, { clock, log, activity: diskActivity }, diskWorkers)
+  const otherLoops = runWorkers(scope, { clock, log, activity: activities?.store }, [scrub, pieces])
+
+  return [...diskLoops, ...otherLoops]
+}

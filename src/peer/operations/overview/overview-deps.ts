@@ -1,0 +1,28 @@
+// The parts of a peer that the overview operations read: its store, settings and pins, and its connection to the
+// cluster if it is online.
+import type { PinInfo } from '../../../api/pins.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { Store } from '../../../content/store/open.ts'
+import type { RiskQuestion } from '../../health/risk/risk.ts'
+import type { Config } from '../../home/config.ts'
+import type { Home } from '../../home/home.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
+import type { Online } from '../../node/online.ts'
+import type { Operations } from '../in-flight.ts'
+
+export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
+  home: Home
+  mounts: () => Mounts
+  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins' | 'unpinned'>
+  clock: Clock
+  operations: Operations
+  /** The settings in force. */
+  config: () => Config
+  fromEnvironment?: Partial<Config> | undefined
+  /** Undefined while the peer is offline. */
+  online: () => Online | undefined
+  /** Throws NO_PEER. */
+  needOnline: () => Online
+  pins: (options: Abortable & { removed?: boolean }) => AsyncIterable<PinInfo>
+}
