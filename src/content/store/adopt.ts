@@ -34,15 +34,15 @@ export async function adoptFiles(
   const wasRecovered = catalog.isRecovered
   catalog.isRecovered = true
 
-  let adoptedCount = 0
+  let hasKeptFiles = false
   for await (const names of files.list()) {
     for (const name of names) {
       const isAdopted = await adopt(catalog, files, name)
-      if (isAdopted) adoptedCount++
+      if (isAdopted) hasKeptFiles = true
     }
   }
 
-  if (adoptedCount === 0 && !isLost) {
+  if (!hasKeptFiles && !isLost) {
     catalog.isRecovered = wasRecovered
     return
   }
@@ -50,7 +50,7 @@ export async function adoptFiles(
   // An empty change stores `isRecovered`, even if no block was adopted.
   await catalog.change(() => {})
   log.warn(
-    `the catalog was empty: ${counted(adoptedCount, 'block was', 'blocks were')} recovered from the block files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
+    `the catalog was empty: ${counted(catalog.counts.blocks, 'block was', 'blocks were')} recovered from the block files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
   )
 }
 

@@ -186,3 +186,20 @@ test('nested paths, disks of other homes and copies of the home are refused; a m
     await using store = await reopen(copy)
     await assertReadable(store, blocks)
   }))
+
+test('the warning about a rebuilt catalog counts the blocks in packs, and not their files', () =>
+  withDisks(async ({ home, a, reopen }) => {
+    {
+      await using store = await reopen()
+      await store.diskChanges.add(a, 30e6)
+      await putAll(store, some(300, 2_000))
+    }
+    await rm(join(home, 'catalog'), { recursive: true })
+
+    const warnings = []
+    const log = { ...deps.log, warn: (text) => warnings.push(text) }
+    await using store = await openStore({ ...deps, log }, { directory: home })
+
+    assert.equal(store.stats().blocks, 300)
+    assert.match(warnings.join('\n'), /300 blocks were recovered/)
+  }))
