@@ -25,7 +25,8 @@ export function localRecords(table: Table, prefix: string): { key: string; sibli
 /** Deletes a record's rows without leaving a tombstone, as if this machine had never stored it. */
 export async function deleteLocalRecords(table: Table, key: string): Promise<void> {
   const hints = Array.from(table.range(hintRows), ([row]) => row).filter((row) => partsOfHintRow(row).key === key)
-  const own = [kinds.owned, kinds.stoodIn, kinds.past].map((kind) => rowOf(kind, partitionOf(key), key))
+  const ownKinds = [kinds.owned, kinds.stoodIn, kinds.past, kinds.removed]
+  const own = ownKinds.map((kind) => rowOf(kind, partitionOf(key), key))
 
   const deletions = [...own, indexRow(key), ...hints].map((row) => ({ delete: row }))
   await table.write([...deletions, discardSummary])
