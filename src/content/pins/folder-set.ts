@@ -177,9 +177,9 @@ export interface ProvenOptions extends Abortable {
 
 export interface Proven {
   /** True if the proven groups include every block with links, and therefore the folder's map. */
-  hasMap: boolean
+  isMapProven: boolean
   /** True if the groups make a staged manifest redundant. The covered state must include its commit. */
-  replaces(manifest: CID): Promise<boolean>
+  isManifestRedundant(manifest: CID): Promise<boolean>
 }
 
 /**

@@ -43,7 +43,9 @@ type Database = Transactions & { transactionSync<T>(work: () => T): T }
  */
 function commitInThisThread(database: Database): void {
   database.transaction = async (work) => {
-    await sleep(systemClock, 0).finally(stayAwake())
+    // The timer of `sleep` alone would not keep the thread alive.
+    const allowExit = stayAwake()
+    await sleep(systemClock, 0).finally(allowExit)
     return database.transactionSync(work)
   }
   database.batch = database.transaction

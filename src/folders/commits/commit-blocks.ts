@@ -108,7 +108,7 @@ export class CommitBlocks {
     for (const position of writers) {
       for (const staged of position.staged) {
         if (!proven || !hasSeen(proven.state.vector, { writer: position.writer, count: staged.count })) break
-        if (await proven.replaces(staged.manifest)) settled.push(stagedId(position, staged))
+        if (await proven.isManifestRedundant(staged.manifest)) settled.push(stagedId(position, staged))
       }
     }
     return settled
@@ -130,7 +130,7 @@ export class CommitBlocks {
   async #durableState(signal: AbortSignal): Promise<State | undefined> {
     if (this.#durableBase) return this.#durableBase
     const proven = await this.#provenState(signal)
-    return proven?.hasMap ? proven.state : undefined
+    return proven?.isMapProven ? proven.state : undefined
   }
 
   /** The last state that the groups cover, and which parts of it a majority has proven. */

@@ -21,7 +21,7 @@ import { FoldersError, unknownFolder } from '../errors.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 import { closedRows } from '../registry/closed-folders.ts'
 import type { Definition } from '../registry/definitions.ts'
-import { keptState } from '../state/roots.ts'
+import { lastLocalState } from '../state/roots.ts'
 import { type ConversionDeps, type Job, type Obstacle, storedJobs, storeJob } from './jobs.ts'
 import { conversionLimits } from './limits.ts'
 import { openPlain } from './move.ts'
@@ -264,7 +264,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   #addJobsFor({ name, converted }: Definition, requestedId = ''): void {
     for (const { ids, to } of converted) {
       const isOpen = openPlain(this.#deps, { ids }) !== undefined
-      const hasClosedState = !isOpen && ids.some((id) => keptState(this.#deps.store.pins, id))
+      const hasClosedState = !isOpen && ids.some((id) => lastLocalState(this.#deps.store.pins, id))
       const isRequested = to === requestedId || ids.includes(requestedId)
       if (!isRequested && !isOpen && !hasClosedState) continue
 

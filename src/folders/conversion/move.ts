@@ -16,7 +16,7 @@ import type { OpenFolder } from '../open/open-folder.ts'
 import { privateTable } from '../private/tables.ts'
 import { keepsOf, type OpenFolderOptions, requireApart } from '../registry/open-options.ts'
 import { newWriter, openRows, putOpenRow } from '../registry/open-rows.ts'
-import { keptState, StateRoots } from '../state/roots.ts'
+import { lastLocalState, StateRoots } from '../state/roots.ts'
 import type { ConversionDeps, Job } from './jobs.ts'
 import type { Successor } from './successor.ts'
 
@@ -60,7 +60,7 @@ async function takeOverClosed(
   successor: Successor,
   id: string,
 ): Promise<void> {
-  const root = keptState(store.pins, id)
+  const root = lastLocalState(store.pins, id)
   if (root) await successor.mergePlain(root)
   await successor.takeLocalSnapshots(id)
 

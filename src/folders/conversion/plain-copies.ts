@@ -15,7 +15,7 @@ import { hasSeen } from '../map/entries.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
 import { forgetFolder } from '../registry/closed-folders.ts'
-import { keptState } from '../state/roots.ts'
+import { lastLocalState } from '../state/roots.ts'
 import { readState } from '../state/state.ts'
 import { awaitedPeers } from './awaited-peers.ts'
 import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
@@ -38,7 +38,7 @@ export class PlainCopies {
     const { store, records, membership } = this.#deps
     const { ids } = this.#job
 
-    const ownStates = ids.flatMap((id) => keptState(store.pins, id) ?? [])
+    const ownStates = ids.flatMap((id) => lastLocalState(store.pins, id) ?? [])
     const obstacle = ownStates.length > 0 ? await this.#mergeAndProve(successor, ownStates, signal) : undefined
     if (obstacle) return obstacle
 
@@ -162,7 +162,7 @@ export class PlainCopies {
    */
   async #requiredStates(successor: Successor, signal: AbortSignal): Promise<CID[]> {
     const { records } = this.#deps
-    const statesKeptByMembers = await records.kept(this.#job.ids, { signal })
+    const statesKeptByMembers = await records.replicatedStates(this.#job.ids, { signal })
     const roots = requireConclusive(statesKeptByMembers)
 
     for (const id of this.#job.ids) {

@@ -11,7 +11,7 @@ import type { OpenFolder } from '../open/open-folder.ts'
 import { setAccess } from '../private/access.ts'
 import type { PrivateFolder } from '../private/private-folder.ts'
 import type { Definition } from '../registry/definitions.ts'
-import { keptState } from '../state/roots.ts'
+import { lastLocalState } from '../state/roots.ts'
 import { claimRoom, copyNeeded } from './copy-blocks.ts'
 import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
 import type { Successor } from './successor.ts'
@@ -68,7 +68,7 @@ async function unusedFolder(
   const { state } = deps.private.deps.ledger
   for (const folder of await deps.private.current()) {
     const isOnlyOurs = folder.name === name && folder.access === 'write' && readersIn(state, folder.id).length === 1
-    if (!isOnlyOurs || keptState(folder.store.pins, folder.id)) continue
+    if (!isOnlyOurs || lastLocalState(folder.store.pins, folder.id)) continue
 
     const definition = await folder.records.get(name, options)
     if (!definition) return folder

@@ -76,7 +76,7 @@ export class StateMerger {
   /** Merges the held and kept states for a catch-up. Throws if states exist, but none has arrived. */
   async catchUpFromKept(heads: readonly Head[], signal: AbortSignal): Promise<void> {
     const { state, options } = this.#folder
-    const kept = await this.#deps.records.kept(this.#parts.ids, { signal }).then(acceptPartial, () => [])
+    const kept = await this.#deps.records.replicatedStates(this.#parts.ids, { signal }).then(acceptPartial, () => [])
     const held = await this.#heldStates(signal)
     for (const root of [...held, ...kept]) await this.tryMerge(root, { isAway: true, signal })
 
@@ -90,7 +90,7 @@ export class StateMerger {
 
   /** False if it is certain that no member keeps a state of the folder. */
   async mayBeKept(signal: AbortSignal): Promise<boolean> {
-    const kept = await this.#deps.records.kept(this.#parts.ids, { signal })
+    const kept = await this.#deps.records.replicatedStates(this.#parts.ids, { signal })
     return kept instanceof Inconclusive || kept.length > 0
   }
 
@@ -127,7 +127,7 @@ export class StateMerger {
     if (clock.monotonicMs() - this.#keptMergedAtMs < folderLimits.headsEveryMs) return
 
     const held = await this.#heldStates(signal)
-    const kept = acceptPartial(await records.kept(this.#parts.ids, { signal }))
+    const kept = acceptPartial(await records.replicatedStates(this.#parts.ids, { signal }))
     for (const root of [...held, ...kept]) {
       await this.merge(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()

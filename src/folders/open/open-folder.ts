@@ -34,7 +34,7 @@ import { SnapshotParts } from '../snapshots/parts.ts'
 import type { SnapshotsDeps } from '../snapshots/types.ts'
 import type { Headroom } from '../space/headroom.ts'
 import { StateLookup } from '../state/lookup.ts'
-import { keptState } from '../state/roots.ts'
+import { lastLocalState } from '../state/roots.ts'
 import { SharedState, type StateDeps } from '../state/state.ts'
 import { Writers } from '../state/writers.ts'
 import type { DiskOptions, FolderDisk, FolderState } from '../types.ts'
@@ -326,7 +326,7 @@ export class OpenFolder implements AsyncDisposable {
 
     // A view first merges the state that was kept when the folder was closed here. If this machine was the last to
     // close the folder, it may have the only copy of that state.
-    const closedState = isView ? keptState(this.#deps.store.pins, id) : undefined
+    const closedState = isView ? lastLocalState(this.#deps.store.pins, id) : undefined
     if (closedState) await this.state.join(closedState, { signal })
     await this.#subscriber.catchUp(signal)
 

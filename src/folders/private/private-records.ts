@@ -138,7 +138,7 @@ export class PrivateRecords extends FolderRecords {
    * its own head, and only if it is an author. Unlike in a plain folder, the states that replication groups name are
    * left out, since any member can write a group's record.
    */
-  override async kept(): Promise<CID[]> {
+  override async replicatedStates(): Promise<CID[]> {
     const ownHead = this.#newest.get(this.#deps.self)
     const grouped = ownHead && this.#forMerging(ownHead).grouped
     return grouped ? [grouped] : []

@@ -16,7 +16,7 @@ import { isAuthorIn } from '../../network/rights/state.ts'
 import { manifestsIn, type Register, registerPrefix } from '../commits/register.ts'
 import { registerIn } from '../commits/register-record.ts'
 import { decodeHead } from '../registry/records.ts'
-import { keptState } from '../state/roots.ts'
+import { lastLocalState } from '../state/roots.ts'
 import type { PrivateFolder } from './private-folder.ts'
 import type { PrivateFolders } from './private-folders.ts'
 
@@ -33,7 +33,7 @@ type SealedHead = { peer: PeerId; sealed: Uint8Array }
 
 /** True if some head announces this machine's stored state as being completely in groups. */
 function isStateGrouped({ id, store, sealing }: PrivateFolder, heads: readonly SealedHead[]): boolean {
-  const state = keptState(store.pins, id)
+  const state = lastLocalState(store.pins, id)
   if (!state) return false
 
   return heads.some(({ peer, sealed }) => {
@@ -84,7 +84,7 @@ export class Ungrouped {
 
   /** This machine's stored state, if it must be sent. The value may change between two reads. */
   get state(): CID | undefined {
-    return this.#folderToSend && keptState(this.#folderToSend.store.pins, this.#id)
+    return this.#folderToSend && lastLocalState(this.#folderToSend.store.pins, this.#id)
   }
 
   /** Notes an encrypted block that was sent, so that `sendRest` skips it. */

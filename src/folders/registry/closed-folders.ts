@@ -27,7 +27,7 @@ import { includes } from '../map/join.ts'
 import { compactionKey } from '../replication/hooks.ts'
 import { LocalRoots } from '../snapshots/local.ts'
 import { snapshotsKey } from '../snapshots/removals.ts'
-import { dropState, keptState } from '../state/roots.ts'
+import { dropState, lastLocalState } from '../state/roots.ts'
 import { readState } from '../state/state.ts'
 import { expiryKeys } from '../versions/expiry.ts'
 import { releaseIntentKeys } from '../versions/release-intent.ts'
@@ -199,7 +199,7 @@ async function proofElsewhere(
   options: Abortable,
 ): Promise<Reason | undefined> {
   const { store, records, fetcher, membership, pins } = deps
-  const keptRoot = keptState(store.pins, id)
+  const keptRoot = lastLocalState(store.pins, id)
   if (!keptRoot) return { kind: 'leftover' }
 
   // First, ask whether every group (a list of blocks by which the folder is replicated) has enough proven copies.

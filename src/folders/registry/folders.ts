@@ -18,7 +18,7 @@ import type { State } from '../map/types.ts'
 import { OpenFolder } from '../open/open-folder.ts'
 import { SpaceWatch } from '../space/watch.ts'
 import { MapRepair } from '../state/map-repair.ts'
-import { keptState } from '../state/roots.ts'
+import { lastLocalState } from '../state/roots.ts'
 import { withoutState } from '../state/start-over.ts'
 import { FolderHistory } from '../versions/history.ts'
 import type { RetentionChange } from '../versions/retention.ts'
@@ -155,7 +155,7 @@ export class Folders implements AsyncDisposable {
     // During a rename or a merge, the folder is still open under its former name, so it does not count as closed.
     if (this.all().some(({ options }) => ids.includes(options.id))) return
 
-    const wasClosedHere = ids.some((id) => keptState(this.#deps.store.pins, id))
+    const wasClosedHere = ids.some((id) => lastLocalState(this.#deps.store.pins, id))
     if (wasClosedHere && !this.get(name)) throw this.#notOpen(name)
   }
 

@@ -52,7 +52,7 @@ export async function publishedStates(
   const isFirstScan = heads.some((head) => head.isFirstScan)
   if (states[0]?.top) return { states, isFirstScan }
 
-  const kept = requireConclusive(await records.kept(ids, options))
+  const kept = requireConclusive(await records.replicatedStates(ids, options))
   return { states: await readStates(deps, kept, options), isFirstScan }
 }
 

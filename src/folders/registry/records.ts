@@ -409,7 +409,7 @@ export class FolderRecords {
    * The states that members keep under a folder's IDs: for each ID the pinned states, then those in groups, oldest
    * first.
    */
-  async kept(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<CID[]>> {
+  async replicatedStates(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<CID[]>> {
     const statesOf = async (id: string): Promise<Concluded<string[]>> =>
       joinReads([await this.pinned(id, options), await this.#groupedStates(id, options)])
     const all = joinReads(await Promise.all(Array.from(ids, statesOf)))

@@ -1,12 +1,13 @@
 // A removed ("ended") folder can be restored with all its versions during the trash period. Meanwhile the machines that
 // had it open keep its state (closed-folders.ts), members keep their copies, and a record describes it.
+// That record (`Ended`) also carries the settings to restore, such as how long versions are kept (`keepMs`).
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { type Concluded, mapRead, requireConclusive } from '../../core/inconclusive.ts'
 import { times } from '../../core/times.ts'
 import { FoldersError } from '../errors.ts'
-import { keptState } from '../state/roots.ts'
+import { lastLocalState } from '../state/roots.ts'
 import type { Definition } from './definitions.ts'
 import type { FoldersDeps } from './folders-deps.ts'
 import type { FolderGuard } from './guard.ts'
@@ -14,6 +15,7 @@ import type { Ended } from './records.ts'
 
 export type EndOptions = Abortable & Partial<Pick<Ended, 'sparedMs'>>
 
+/** How long a removed folder can be restored: its optional grace period (`sparedMs`), and then the trash period. */
 export const restorableMs = ({ sparedMs = 0 }: Ended): number => sparedMs + times.trashMs
 
 export class FolderTrash {
@@ -31,8 +33,8 @@ export class FolderTrash {
     const states = new Set<string>()
     for (const id of ids) {
       const published = requireConclusive(await records.heads(id, options)).map(({ root }) => root)
-      const kept = requireConclusive(await records.kept([id], options))
-      for (const state of [keptState(store.pins, id), ...published, ...kept]) {
+      const replicated = requireConclusive(await records.replicatedStates([id], options))
+      for (const state of [lastLocalState(store.pins, id), ...published, ...replicated]) {
         if (state) states.add(state.toString())
       }
     }
@@ -41,8 +43,10 @@ export class FolderTrash {
     if (states.size > 0)
       await records.setEnded({ name, ids, keepMs, atMs, states: [...states], sparedMs, createdMs }, options)
 
+    // In a cluster with roles any member could forge a removal, so members keep removed content (in *custody*) until an
+    // admin releases it. This release takes effect after the trash period.
     if (this.#guard.hasRoles) {
-      for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
+      for (const id of ids) await this.#deps.pins.history.releaseFolderCustody(id, options)
     }
   }
 
@@ -60,7 +64,11 @@ export class FolderTrash {
   /** The folders that can be restored, newest first. */
   async list(options: Abortable): Promise<Concluded<Ended[]>> {
     const { records, pins } = this.#deps
-    const isRestorable = (ended: Ended): boolean => ended.atMs > pins.passed.expiredBeforeMs(restorableMs(ended))
+    const isRestorable = (ended: Ended): boolean => {
+      const removedAtMs = ended.atMs
+      const cutoffMs = pins.passed.expiredBeforeMs(restorableMs(ended))
+      return removedAtMs > cutoffMs
+    }
     return mapRead(await records.ended(options), (all) => all.filter(isRestorable).sort((a, b) => b.atMs - a.atMs))
   }
 
@@ -80,8 +88,9 @@ export class FolderTrash {
         `another folder is called '${name}' now; remove that folder before restoring this one`,
       )
 
+    // Withdraw the release that `add` wrote, so that members do not free the content.
     if (this.#guard.hasRoles) {
-      for (const id of ids) await pins.history.retainFolder(id, options)
+      for (const id of ids) await pins.history.withdrawFolderRelease(id, options)
     }
     for (const id of ids) await records.set(name, { id, keepMs, createdMs }, definition?.version, options)
 

@@ -171,7 +171,9 @@ export class MapRepair extends WakeableWorker implements Disposable {
     // the whole folder is in a local directory, which still has the files written since.
     const { path, only } = folder.options
     const isWholeOnDisk = path !== undefined && !only
-    const storedRoots = isWholeOnDisk ? acceptPartial(await this.#deps.records.kept(folder.ids, { signal })) : []
+    const storedRoots = isWholeOnDisk
+      ? acceptPartial(await this.#deps.records.replicatedStates(folder.ids, { signal }))
+      : []
 
     for (const root of [...folder.others.map((head) => head.root), ...storedRoots.reverse()]) {
       const lost = await this.#fetchMap(folder, root, signal)

@@ -185,7 +185,7 @@ function rootsWithoutDisk(pins: NamedRoots, id: string): StateRoots {
 }
 
 /** The last state of a folder that is or was open here. */
-export function keptState(pins: NamedRoots, id: string): CID | undefined {
+export function lastLocalState(pins: NamedRoots, id: string): CID | undefined {
   return rootsWithoutDisk(pins, id).state
 }
 

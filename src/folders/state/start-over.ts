@@ -12,7 +12,7 @@ import { FileIndex } from '../disk/index/file-index.ts'
 import type { OpenFolderOptions } from '../registry/open-options.ts'
 import { newWriter, putOpenRow } from '../registry/open-rows.ts'
 import type { FolderDisk } from '../types.ts'
-import { dropState, keptState, StateRoots } from './roots.ts'
+import { dropState, lastLocalState, StateRoots } from './roots.ts'
 import { readState, type StateDeps } from './state.ts'
 
 export interface StartOverPorts {
@@ -32,7 +32,7 @@ interface Deps extends Pick<StateDeps, 'store'>, StartOverPorts {
 
 /** True if the root block of the local state is missing or corrupt, so that the folder cannot be opened. */
 export async function isStateLost({ store }: Deps, id: string): Promise<boolean> {
-  const cid = keptState(store.pins, id)
+  const cid = lastLocalState(store.pins, id)
   if (!cid) return false
 
   const errorCode = await readState(store, cid).then(

@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import { custodyLimits, custodyTimes } from '../../../src/content/pins/custody/limits.ts'
 import {
   folderPeriodMs,
-  isReleased,
   isSafeMove,
   observe,
+  releaseCovers,
   spansBoundary,
   valuesOf,
 } from '../../../src/content/pins/custody/rules.ts'
@@ -60,7 +60,7 @@ test("a move is safe with a proof for each copy, and one machine's proof suffice
 })
 
 test('a release applies from its start time, and only to its own pin', () => {
-  const applies = (pin, nowMs) => isReleased({ ...release, pinRequests: [] }, {}, { pin, pinRequests: [] }, nowMs)
+  const applies = (pin, nowMs) => releaseCovers({ ...release, pinRequests: [] }, {}, { pin, pinRequests: [] }, nowMs)
 
   assert.ok(applies('pin/a', release.notBeforeMs))
   assert.ok(!applies('pin/a', release.notBeforeMs - 1))
@@ -76,7 +76,7 @@ test('a release covers no request that may have been made after it', () => {
         { id, seenMs },
       ],
     }
-    return isReleased({ ...release, pinRequests: ['listed'] }, {}, observed, release.notBeforeMs)
+    return releaseCovers({ ...release, pinRequests: ['listed'] }, {}, observed, release.notBeforeMs)
   }
 
   assert.ok(covers('listed', atMs + skewMs - 1))
@@ -87,7 +87,7 @@ test('a release covers no request that may have been made after it', () => {
 
 test('a release by rank covers only earlier revisions with another root, of a record that was known in time', () => {
   const covers = ({ revision = 4, rewrites = 9, root = 'old', sinceMs = atMs + skewMs - 1 }) =>
-    isReleased(release, { rank: { revision, rewrites }, root }, { pin: 'pin/a', sinceMs }, release.notBeforeMs)
+    releaseCovers(release, { rank: { revision, rewrites }, root }, { pin: 'pin/a', sinceMs }, release.notBeforeMs)
 
   assert.ok(covers({}))
   assert.ok(covers({ revision: 5, rewrites: 4 }))

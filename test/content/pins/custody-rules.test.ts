@@ -6,7 +6,7 @@ import { Custody } from '../../../src/content/pins/custody/custody.ts'
 import { lowestRank } from '../../../src/content/pins/custody/formats.ts'
 import { SnapshotJournal } from '../../../src/content/pins/custody/journal.ts'
 import { custodyLimits } from '../../../src/content/pins/custody/limits.ts'
-import { isReleased, isSafeMove, observe } from '../../../src/content/pins/custody/rules.ts'
+import { isSafeMove, observe, releaseCovers } from '../../../src/content/pins/custody/rules.ts'
 import { buildManifest, entryOf, noContents } from '../../../src/content/pins/groups/manifest.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { equalRights } from '../../../src/core/rights.ts'
@@ -97,14 +97,14 @@ test('no later value makes a holder forget a pin request or a number of copies',
     const release = { atMs: 0, notBeforeMs: 0, rank: lowestRank, root: undefined, pinRequests: junk, pin: 'pin/x' }
     assert.equal(observed.copies, 3)
     assert.ok(observed.pinRequests.length <= custodyLimits.requestsMax + 1)
-    assert.equal(isReleased(release, { rank: lowestRank }, observed, 0), false)
+    assert.equal(releaseCovers(release, { rank: lowestRank }, observed, 0), false)
   }
 })
 
 test('the release of one pin does not cover the groups of another', () => {
   const observed = observe(undefined, 'pin/x', pinOf(['request']), 0)
   const release = { atMs: 0, notBeforeMs: 0, rank: lowestRank, root: undefined, pinRequests: ['request'] }
-  const covers = (pin) => isReleased({ ...release, pin }, { rank: lowestRank }, observed, 0)
+  const covers = (pin) => releaseCovers({ ...release, pin }, { rank: lowestRank }, observed, 0)
   assert.deepEqual([covers('pin/x'), covers('pin/y'), covers(undefined)], [true, false, false])
 })
 

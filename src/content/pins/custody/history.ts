@@ -110,7 +110,7 @@ export class CustodyHistory {
   }
 
   /** Marks a folder as removed, and releases its groups with effect from the end of the trash period. */
-  async releaseFolder(set: string, options: Abortable): Promise<void> {
+  async releaseFolderCustody(set: string, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
 
     const { groups, trashMs, clock } = this.#deps
@@ -121,7 +121,7 @@ export class CustodyHistory {
   }
 
   /** Withdraws the releases of a folder that was restored from the trash. */
-  async retainFolder(set: string, options: Abortable): Promise<void> {
+  async withdrawFolderRelease(set: string, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
 
     const groups = requireConclusive(await this.#deps.groups.list(set, options))

@@ -78,7 +78,7 @@ export function isSafeMove(rights: Pick<Rights, 'roleOf'>, copies: number, prove
  * True if a release covers a root in custody or a state in the journal. A release names either pin requests or a rank,
  * and never covers what was pinned after it. Its time is by the admin's clock, which may be off by `skewMs`.
  */
-export function isReleased(
+export function releaseCovers(
   release: Release,
   kept: { rank: Rank; root?: string },
   observed: Pick<Observed, 'pinRequests' | 'pin' | 'sinceMs'>,

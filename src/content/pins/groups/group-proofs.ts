@@ -1,7 +1,7 @@
-// Finds out which groups of a folder have enough proven copies, and so which staged manifests are no longer needed. A
-// *prover* is a machine whose copy has passed an audit, and a group is *weak* if it has too few provers.
+// Decides which staged manifests of a folder are no longer needed. A staged manifest (staged-manifests.ts) makes other
+// machines hold the blocks of a commit until those blocks are in groups that have enough copies.
 //
-// A commit's staged manifests (staged-manifests.ts) protect its blocks until those are in groups that are not weak.
+// A *prover* is a machine whose copy of a group has passed an audit. A group is *weak* if it has too few provers.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { lazy } from '../../../base/lazy.ts'
@@ -14,7 +14,7 @@ import type { Entry } from '../ports.ts'
 import { type GroupState, isDown } from '../verdict.ts'
 import type { LiveSet } from './live-set.ts'
 
-/** Who has proven each group, by the group's key, and the groups that have fewer than the `count` provers wanted. */
+/** Who has proven each group, by the group's key, and the groups that have fewer than `count` provers. */
 interface Provers {
   proversByGroup: Map<string, readonly PeerId[]>
   weakGroups: GroupState[]
@@ -22,11 +22,11 @@ interface Provers {
 }
 
 /** The blocks that still depend on staged manifests. */
-interface Unprotected {
+interface BlocksAtRisk {
   /** The blocks that are in no group, by `keyOfBlock`. */
   ungroupedBlocks: ReadonlySet<string>
-  /** The keys of the groups that lack proven copies. The members are asked only at the first call. */
-  unconfirmedGroups: () => Promise<ReadonlySet<string>>
+  /** The keys of the groups that have too few copies now. The provers are asked only at the first call. */
+  groupsAtRisk: () => Promise<ReadonlySet<string>>
 }
 
 export class GroupProofs {
@@ -42,56 +42,70 @@ export class GroupProofs {
   judge(root: CID, provers: Provers, options: Abortable): Proven {
     // Index groups contain the blocks that have links, and therefore the folder's map (its file list).
     const weakIndexGroups = provers.weakGroups.filter(({ pin }) => pin?.group.kind !== 'data')
-    const hasMap = weakIndexGroups.length === 0
-    const nothingIsRedundant = { hasMap, replaces: async () => false }
+    const isMapProven = weakIndexGroups.length === 0
+    const keepAllManifests = { isMapProven, isManifestRedundant: async () => false }
 
-    // Keep all staged manifests while an index group is weak, unless no online machine has that group at all.
-    const isIndexSettled = weakIndexGroups.every((state) => state.report && isDown(state))
-    if (!isIndexSettled) return nothingIsRedundant
+    // Wait until the index groups have enough copies.
+    if (weakIndexGroups.some(mayGainCopies)) return keepAllManifests
 
-    // Also keep them while the root is in no group, which means that the index groups are being rebuilt.
-    if (this.#set.groupOf(root) === undefined) return nothingIsRedundant
+    // Also wait while the root is in no group, which means that the index groups are being rebuilt.
+    if (this.#set.groupOf(root) === undefined) return keepAllManifests
 
-    const unprotected: Unprotected = {
+    const atRisk: BlocksAtRisk = {
       ungroupedBlocks: new Set(this.#set.ungrouped().map(keyOfBlock)),
-      unconfirmedGroups: lazy(() => this.#unconfirmedGroups(provers, options)),
+      groupsAtRisk: lazy(() => this.#groupsAtRisk(provers, options)),
     }
-    return { hasMap, replaces: (manifest) => this.#isRedundant(manifest, unprotected, options) }
+    return { isMapProven, isManifestRedundant: (manifest) => this.#isRedundant(manifest, atRisk, options) }
   }
 
   /** The keys of the weak groups, and of those too few of whose provers answer now. */
-  async #unconfirmedGroups({ proversByGroup, weakGroups, count }: Provers, options: Abortable): Promise<Set<string>> {
+  async #groupsAtRisk({ proversByGroup, weakGroups, count }: Provers, options: Abortable): Promise<Set<string>> {
     const claims = Array.from(proversByGroup, ([key, provers]) => ({ key, provers, needed: count }))
-    const confirmed = await this.#deps.groups.justified(claims, options)
+    const confirmed = await this.#deps.groups.withConfirmedCopies(claims, options)
 
-    const unconfirmed = new Set(proversByGroup.keys())
-    for (const { key } of confirmed) unconfirmed.delete(key)
-    for (const { key } of weakGroups) unconfirmed.add(key)
-    return unconfirmed
+    const keysAtRisk = new Set(proversByGroup.keys())
+    for (const { key } of confirmed) keysAtRisk.delete(key)
+    for (const { key } of weakGroups) keysAtRisk.add(key)
+    return keysAtRisk
   }
 
-  /** True if no block of a staged manifest is ungrouped or in an unconfirmed group. */
+  /** True if no block of a staged manifest is at risk. */
   async #isRedundant(
     manifest: CID,
-    { ungroupedBlocks, unconfirmedGroups }: Unprotected,
+    { ungroupedBlocks, groupsAtRisk }: BlocksAtRisk,
     options: Abortable,
   ): Promise<boolean> {
     const { groups, sealing } = this.#deps
-    const unconfirmedKeys = await unconfirmedGroups()
-    if (unconfirmedKeys.size === 0 && ungroupedBlocks.size === 0) return true
+    const keysAtRisk = await groupsAtRisk()
+    if (keysAtRisk.size === 0 && ungroupedBlocks.size === 0) return true
 
     const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
     if (!contents || contents === 'lost') return false
 
     const plainOf = (entry: Entry): CID | undefined => (sealing ? sealing.plainOf(entry) : entry.cid)
     const blocks = contents.live.map(plainOf).filter((cid) => cid !== undefined)
-    const isProven = (cid: CID): boolean =>
-      !unconfirmedKeys.has(this.#set.groupOf(cid) ?? '') && !ungroupedBlocks.has(keyOfBlock(cid))
-    return blocks.every(isProven)
+    const isAtRisk = (cid: CID): boolean => {
+      const groupKey = this.#set.groupOf(cid)
+      if (groupKey !== undefined && keysAtRisk.has(groupKey)) return true
+      return ungroupedBlocks.has(keyOfBlock(cid))
+    }
+    return !blocks.some(isAtRisk)
   }
 }
 
-/** A group needs `count` provers. With `voters`, one of them must be a voter, unless it has all its wanted copies. */
+/**
+ * False if the member that tracks the group's copies reports that no online machine has one. Waiting would not help
+ * such a group, so it does not hold up all manifests. Those that list its blocks are still kept, because it is weak.
+ */
+function mayGainCopies(group: GroupState): boolean {
+  const hasReport = Boolean(group.report)
+  return !hasReport || !isDown(group)
+}
+
+/**
+ * A group needs `count` provers. `voters` is given if only some members vote on commits. One of the provers must then
+ * be a voter, unless the group has all its wanted copies.
+ */
 export function hasEnoughProvers(
   pin: GroupPin | undefined,
   provers: readonly PeerId[],

@@ -169,7 +169,7 @@ export class Groups {
    * Each case is a planned deletion that needs some number of proven copies. Returns the cases that have them now. A
    * copy counts only if its member answers and reports no damage; each member is asked once.
    */
-  async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
+  async withConfirmedCopies<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
     const { presence, clock } = this.#deps
 
     // Only the cases that would be justified if every online member answered are worth asking about.
@@ -197,13 +197,13 @@ export class Groups {
     return this.#deps.peers.ask(peer, { kind: 'used' }, 'noted', { signal })
   }
 
-  /** True if `cases` is not empty and `justified` accepts all of them. */
+  /** True if `cases` is not empty and `withConfirmedCopies` accepts all of them. */
   async areJustified(cases: readonly Justification[], options: Abortable = {}): Promise<boolean> {
     // Ask nobody if some case would fail even with an answer from each of its provers.
     const hasEnoughProvers = (planned: Justification): boolean => isJustified(planned, new Set(planned.provers))
     if (cases.length === 0 || !cases.every(hasEnoughProvers)) return false
 
-    const justified = await this.justified(cases, options)
+    const justified = await this.withConfirmedCopies(cases, options)
     return justified.length === cases.length
   }
 

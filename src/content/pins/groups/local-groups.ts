@@ -182,7 +182,7 @@ export class LocalGroups extends WakeableWorker {
 
     // Find the groups whose holders have proven enough copies to justify dropping the local one.
     const candidates = states.map((state) => ({ ...byHolders(state), key: state.key }))
-    const justified = await groups.justified(candidates, options)
+    const justified = await groups.withConfirmedCopies(candidates, options)
     const proversByKey = new Map(justified.map(({ key, provers }) => [key, provers]))
 
     for (const { key, pin: clusterPin, report } of states) {

@@ -210,7 +210,7 @@ export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options
   // A group is proven if enough holders have proven the same manifest that is stored here, and still answer.
   const withLocalManifest = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
   const reportedProofs = withLocalManifest.map((state) => ({ ...byHolders(state), key: state.key }))
-  const proven = await groups.justified(reportedProofs, options)
+  const proven = await groups.withConfirmedCopies(reportedProofs, options)
   const unprovenKeys = new Set(states.map(({ key }) => key))
   for (const { key } of proven) unprovenKeys.delete(key)
 

@@ -104,7 +104,7 @@ function groupsAmong(answers) {
 test('before a deletion each machine is asked once, and silent or damaged ones do not count', async () => {
   const { groups, asked } = groupsAmong({ A: 'well', B: 'well', C: 'damaged' })
   const cases = ['AB', 'AC', 'AD', 'ABD', 'E'].map((provers) => ({ provers: [...provers], needed: 2 }))
-  assert.deepEqual(await groups.justified(cases), [cases[0], cases[3]])
+  assert.deepEqual(await groups.withConfirmedCopies(cases), [cases[0], cases[3]])
   assert.deepEqual(asked.sort(), [...'ABCD'])
   assert.equal(await groups.areJustified([]), false)
 })
