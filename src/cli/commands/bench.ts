@@ -1,5 +1,5 @@
 // `potluck bench`: measures potluck on this machine against the limits of the hardware and against other programs. The
-// benchmarks are in src/lab/bench; this file has the flags, the working directory and the output.
+// benchmarks are in src/lab/bench; this file reads the flags, makes the working directory and prints the results.
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -9,66 +9,51 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import type { Context } from '../context.ts'
 import { count, define, type Register } from '../define.ts'
+import * as help from './bench-help.ts'
 
 /** The number of pins for which `bench repair` measures a coordinator's planning. */
 const plannedPins = 100_000
 
-const defaultRuns: Record<string, string> = { repair: '1', folder: '1', mount: '3', work: '3' }
-const defaultSizes: Record<string, string> = { s3: '64MiB', mount: '2GB' }
+/** The defaults of the flags, for every benchmark but `growth`. */
+const commonDefaults = {
+  runs: '5',
+  size: '256MiB',
+  files: '10000',
+  folders: '8',
+  period: '2m',
+  pins: '200',
+  pinned: '2GiB',
+  budget: '20MB',
+}
 
-const examples = [
-  'potluck bench',
-  'potluck bench add',
-  'potluck bench fetch',
-  'potluck bench records',
-  'potluck bench repair',
-  'potluck bench reach',
-  'potluck bench folder',
-  'potluck bench http',
-  'potluck bench s3 --files 1000000',
-  'potluck bench mount --rows seek,read --size 500MB',
-  'potluck bench growth --files 10000 --size 200MB --rows edit,gc',
-  'potluck bench growth --million',
-  'potluck bench add --size 4GiB --runs 1 --dir /mnt/disk',
-]
+/** Where a benchmark differs from `commonDefaults`. */
+const defaultsByBenchmark: Record<string, Partial<typeof commonDefaults>> = {
+  repair: { runs: '1' },
+  folder: { runs: '1' },
+  work: { runs: '3' },
+  mount: { runs: '3', size: '2GB' },
+  s3: { size: '64MiB' },
+  idle: { files: '1000' },
+}
+
+/** Without a name, several benchmarks run, so each runs fewer times. */
+const defaultsWithoutName = { runs: '3' }
+
+const growthDefaults = { runs: '5', size: '2GB', files: '100000', conflicts: '10000' }
+const growthMillionDefaults = { ...growthDefaults, size: '100MB', files: '1000000', rows: 'start', scales: '100' }
+
+/** The text of each flag, as given or by default. */
+type FlagTexts<Defaults> = Defaults & { dir?: string; rows?: string; scales?: string }
 
 export const registerBench: Register = (parent) =>
   define(parent, {
     name: 'bench',
     args: '[name]',
-    summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against MinIO and Garage), 'mount' (against rclone), 'idle' (three members with quiet folders), 'work' (saves, a rename and a restart on three members) and 'growth' (costs at 1, 10 and 100 times the size)",
-    flags: [
-      [
-        '--runs <count>',
-        'number of runs; medians are shown (default 5; 3 without a name and for mount and work; 1 for repair and folder); growth: edits per size',
-      ],
-      [
-        '--size <size>',
-        'size of the large file (default 256MiB; s3: 64MiB; mount: 2GB); growth: of the largest folder (default 2GB)',
-      ],
-      [
-        '--files <count>',
-        'number of 4 KiB files (default 10000; idle: 1000); s3: of objects in the listed bucket; mount: of listed files, with a tenth as many written and ten times as many for memory; growth: of files in the largest folder (default 100000)',
-      ],
-      ['--pins <count>', 'repair: number of pins stored while members are killed (default 200)'],
-      ['--pinned <size>', 'repair: total size of the pins (default 2GiB)'],
-      ['--budget <size>', 'repair: bytes per second that each member may copy while clients read (default 20MB)'],
-      ['--folders <count>', 'idle: number of folders (default 8)'],
-      ['--period <time>', 'idle, work: length of the initial idle period and of each run (default 2m)'],
-      [
-        '--rows <names>',
-        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing,rclone; mount: any of seek,read,list,write,memory,change; work: any of plain,private,lean,holder (default: all but rclone)',
-      ],
-      ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
-      ['--conflicts <count>', 'growth: repeat the edit with this many conflicts; 0 skips that (default 10000)'],
-      ['--private', 'growth: use a private folder for edit, file and deep'],
-      ['--million', 'growth: measure only the start of one peer with 1,000,000 files of 100 bytes'],
-      ['--dir <path>', 'directory for the test data (default: the temporary directory)'],
-    ],
-    examples,
+    summary: help.summary,
+    flags: help.flags,
+    examples: help.examples,
     async action(context, names, flags) {
-      if (names[0] === 'growth') await growth(context, flags)
+      if (names[0] === 'growth') await runGrowth(context, flags)
       else await runBenches(context, names, flags)
     },
   })
@@ -78,19 +63,19 @@ async function runBenches({ output, signal }: Context, names: string[], flags: R
   const benches = await benchesNamed(names)
   countBuffersAsHeap()
 
-  const given = flags as Record<string, string | undefined>
-  const sizes = sizesOf(names[0] ?? '', given)
-  const usualRuns = benches.length > 1 ? '3' : '5'
+  const ownDefaults = names[0] === undefined ? defaultsWithoutName : defaultsByBenchmark[names[0]]
+  const given: FlagTexts<typeof commonDefaults> = { ...commonDefaults, ...ownDefaults, ...flags }
+  const workload = parseWorkload(given)
   const say = (sentence: string) => output.say(sentence)
 
   const directory = await makeDirectory(given.dir ?? tmpdir())
   try {
     for (const [name, bench] of benches) {
-      const runs = count('runs', given.runs ?? defaultRuns[name] ?? usualRuns)
+      const runs = count('runs', given.runs)
       const work = join(directory, name)
       await mkdir(work)
 
-      const result = await bench({ ...sizes, directory: work, runs, signal, say })
+      const result = await bench({ ...workload, directory: work, runs, signal, say })
       await output.result(document(result), lines(result).join('\n'))
     }
   } finally {
@@ -98,18 +83,15 @@ async function runBenches({ output, signal }: Context, names: string[], flags: R
   }
 }
 
-/** The sizes that the flags give, with the defaults of the benchmark `name`. */
-function sizesOf(name: string, given: Record<string, string | undefined>) {
-  const defaultFiles = name === 'idle' ? '1000' : '10000'
-
+function parseWorkload(given: FlagTexts<typeof commonDefaults>) {
   return {
-    sizeBytes: parseSize(given.size ?? defaultSizes[name] ?? '256MiB'),
-    files: count('files', given.files ?? defaultFiles),
-    folders: count('folders', given.folders ?? '8'),
-    periodMs: parseTime(given.period ?? '2m'),
-    pins: count('pins', given.pins ?? '200'),
-    pinnedBytes: parseSize(given.pinned ?? '2GiB'),
-    budget: parseSize(given.budget ?? '20MB'),
+    sizeBytes: parseSize(given.size),
+    files: count('files', given.files),
+    folders: count('folders', given.folders),
+    periodMs: parseTime(given.period),
+    pins: count('pins', given.pins),
+    pinnedBytes: parseSize(given.pinned),
+    budget: parseSize(given.budget),
     plannedPins,
     rows: given.rows?.split(',').map((row) => row.trim()),
   }
@@ -121,16 +103,16 @@ function makeDirectory(parent: string): Promise<string> {
   })
 }
 
-async function growth({ output, signal }: Context, flags: Record<string, unknown>): Promise<void> {
+async function runGrowth({ output, signal }: Context, flags: Record<string, unknown>): Promise<void> {
   const { benchGrowth, growthLines } = await import('../../lab/bench/growth/growth.ts')
 
-  const defaults = flags.million ? { files: '1000000', size: '100MB', rows: 'start', scales: '100' } : {}
-  const given = { ...defaults, ...flags } as Record<string, string | undefined>
+  const defaults = flags.million ? growthMillionDefaults : growthDefaults
+  const given: FlagTexts<typeof growthDefaults> = { ...defaults, ...flags }
   const options = {
-    files: count('files', given.files ?? '100000'),
-    sizeBytes: parseSize(given.size ?? '2GB'),
-    edits: count('runs', given.runs ?? '5'),
-    conflicts: given.conflicts === '0' ? 0 : count('conflicts', given.conflicts ?? '10000'),
+    files: count('files', given.files),
+    sizeBytes: parseSize(given.size),
+    edits: count('runs', given.runs),
+    conflicts: given.conflicts === '0' ? 0 : count('conflicts', given.conflicts),
     isPrivate: flags.private === true,
     rows: given.rows?.split(',').map((row) => row.trim()),
     scales: given.scales?.split(',').map((scale) => count('scales', scale)),
