@@ -10,24 +10,25 @@ import { abandoned } from '../../base/failures.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
 import { typedIdOf } from '../../folders/registry/namesakes.ts'
 import { NodeError } from '../home/errors.ts'
-import type { LocalPeer } from '../operations/local-peer.ts'
 import { folderRules, type Rule } from './allowlist.ts'
 import { type Access, openFolder } from './device-access.ts'
 import { deviceError } from './errors.ts'
 import { type Args, filteredOperations } from './filtered-operations.ts'
 
-interface Method {
-  /** Where the method is in `Peer`, such as `['folders', 'read']`. */
-  methodPath: readonly string[]
+/** A call of a method of `Peer`. The examples are for `folders.read('photos', 'a.jpg', { offset: 5 })`. */
+interface Call {
   operation: Operation
+  /** `['folders', 'read']` */
+  methodPath: readonly string[]
+  /** `{ name: 'photos', path: 'a.jpg' }` */
+  positional: Args
+  /** `{ offset: 5 }` */
+  options: Args
+  /** The caller's `signal`, which is not among the `options`. */
+  signal: AbortSignal | undefined
 }
 
-/** The arguments of one call. For `read('photos', 'a.jpg', { offset: 5 })`, `options` is `{ offset: 5 }`. */
-interface NamedArguments {
-  options: Args
-  /** The options, and the positional arguments by their names: `{ offset: 5, name: 'photos', path: 'a.jpg' }`. */
-  args: Args
-}
+type Method = Pick<Call, 'operation' | 'methodPath'>
 
 const allOperations = listOperations(operations)
 
@@ -47,8 +48,8 @@ export function devicePeer(access: Access): Peer {
     const group = createGroupAt(methods, methodPath.slice(0, -1))
     const methodName = methodPath.at(-1)!
 
-    group[methodName] = (...callArgs: unknown[]) => {
-      const results = perform(access, { methodPath, operation }, callArgs)
+    group[methodName] = (...values: unknown[]) => {
+      const results = perform(access, { methodPath, operation }, values)
       return operation.gives === 'one' ? Array.fromAsync(results).then(([result]) => result) : results
     }
   }
@@ -67,11 +68,11 @@ function createGroupAt(root: Args, path: readonly string[]): Args {
 }
 
 /** Checks and runs one operation for a device. */
-async function* perform(deviceAccess: Access, method: Method, callArgs: unknown[]): AsyncGenerator {
+async function* perform(deviceAccess: Access, method: Method, values: unknown[]): AsyncGenerator {
   const { operation } = method
-  const { args, options, callerSignal } = nameArguments(operation, callArgs)
+  const call = parseCall(method, values)
 
-  const signals = callerSignal ? [deviceAccess.signal, callerSignal as AbortSignal] : [deviceAccess.signal]
+  const signals = call.signal ? [deviceAccess.signal, call.signal] : [deviceAccess.signal]
   const signal = AbortSignal.any(signals)
   const access = { ...deviceAccess, signal }
 
@@ -79,8 +80,9 @@ async function* perform(deviceAccess: Access, method: Method, callArgs: unknown[
     if (!isForDevices(operation)) throw notForDevices(`'${operation.path}'`)
 
     const filteredOperation = filteredOperations[operation.path]
-    if (!filteredOperation) return yield* performOnFolder(access, method, { args, options })
+    if (!filteredOperation) return yield* performOnFolder(access, call)
 
+    const args = argumentsByName(call)
     requireArguments(args, filteredOperation.args)
     return yield* filteredOperation.run(access, args)
   } catch (error) {
@@ -88,39 +90,32 @@ async function* perform(deviceAccess: Access, method: Method, callArgs: unknown[
   }
 }
 
-/**
- * Names the arguments of a call, so that they can be checked. `callArgs` has every positional argument, then the
- * options. `onProgress` is dropped, since progress can name local paths.
- */
-function nameArguments(operation: Operation, callArgs: unknown[]): NamedArguments & { callerSignal: unknown } {
-  const fields = Object.keys(operation.positional.fields)
-  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, callArgs[index]]))
-  const { signal: callerSignal, onProgress: _progress, ...options } = (callArgs[fields.length] ?? {}) as Args
+/** `values` has every positional argument, then the options. Drops `onProgress`, since progress can name local paths. */
+function parseCall({ operation, methodPath }: Method, values: unknown[]): Call {
+  const names = Object.keys(operation.positional.fields)
+  const positional = Object.fromEntries(names.map((name, index) => [name, values[index]]))
+  const { signal, onProgress: _progress, ...options } = (values[names.length] ?? {}) as Args
 
-  return { args: { ...options, ...positionalArgs }, options, callerSignal }
+  return { operation, methodPath, positional, options, signal: signal as AbortSignal | undefined }
 }
 
-/** Runs an operation on the folder `args.name`, under its rule in the allowlist. */
-async function* performOnFolder(
-  access: Access,
-  { methodPath, operation }: Method,
-  { args, options }: NamedArguments,
-): AsyncGenerator {
-  const { signal } = access
+function argumentsByName({ options, positional }: Call): Args {
+  return { ...options, ...positional }
+}
+
+/** Runs an operation on the folder that its argument `name` names, under its rule in the allowlist. */
+async function* performOnFolder(access: Access, call: Call): AsyncGenerator {
+  const { operation } = call
+  const args = argumentsByName(call)
   const rule = folderRules[operation.path] as Rule
   requireArguments(args, ['name', ...rule.args])
   requireRelative(args)
 
   const folder = await openFolder(access, args.name, rule.use)
   // Pass the folder's ID: the error for an ambiguous name would list folders that the device must not learn of.
-  if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
+  if (operation.path === 'folder/restore') call.positional.name = typedIdOf(folder.options.id)
 
-  // Call the real peer, with the positional arguments back in their order. `body` names the one that is an upload.
-  const positional = Object.keys(operation.positional.fields).map((field) =>
-    field === operation.body ? untilAborted(args[field], signal) : args[field],
-  )
-  const change: ChangeOptions = { signal, protectsRules: true }
-  const answer = callMethod(access.peer, methodPath, [...positional, { ...options, ...change }])
+  const answer = callRealPeer(access, call)
 
   // `for await` also awaits the promise of a single result.
   const results = operation.gives === 'one' ? [answer] : (answer as AsyncIterable<unknown>)
@@ -128,12 +123,19 @@ async function* performOnFolder(
   for await (const result of results) yield rule.show ? rule.show(result as never) : result
 }
 
-/** Calls the method at a path such as `['folders', 'read']`. */
-function callMethod(peer: LocalPeer, path: readonly string[], args: unknown[]): unknown {
-  let owner: object = peer
-  for (const key of path.slice(0, -1)) owner = Reflect.get(owner, key)
+/** Makes a call that has passed the checks. */
+function callRealPeer({ peer, signal }: Access, { operation, methodPath, positional, options }: Call): unknown {
+  const uploadName = operation.body
+  const values = Object.entries(positional).map(([name, value]) =>
+    name === uploadName ? untilAborted(value, signal) : value,
+  )
+  const deviceOptions: ChangeOptions = { ...options, signal, protectsRules: true }
 
-  return Reflect.apply(Reflect.get(owner, path.at(-1)!), owner, args)
+  let group: object = peer
+  for (const key of methodPath.slice(0, -1)) group = Reflect.get(group, key)
+  const method = Reflect.get(group, methodPath.at(-1)!)
+
+  return Reflect.apply(method, group, [...values, deviceOptions])
 }
 
 function requireArguments(args: Args, allowed: readonly string[]): void {

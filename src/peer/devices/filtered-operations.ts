@@ -6,7 +6,7 @@ import type { Match } from '../../api/overview.ts'
 import type { Status } from '../../api/peer.ts'
 import { covers } from '../buckets/grants.ts'
 import { version } from '../home/version.ts'
-import { finder, matchesInFolder } from '../operations/overview/search.ts'
+import { matchesInFolder, wordMatcher } from '../operations/overview/search.ts'
 import { shownStatus } from './allowlist.ts'
 import { type Access, openFolder } from './device-access.ts'
 
@@ -63,7 +63,7 @@ async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 't
 
 async function* search(access: Access, { words, most = 200 }: Args): AsyncGenerator<Match> {
   const { peer, grant } = access
-  const matches = finder(String(words))
+  const matches = wordMatcher(String(words))
 
   const results = await peer.served.run(access, async (signal) => {
     const found: Match[] = []

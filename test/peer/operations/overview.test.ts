@@ -13,7 +13,7 @@ import { Home } from '../../../src/peer/home/home.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { inFolder, type Kept, pinAddedEntries } from '../../../src/peer/operations/overview/happenings.ts'
 import { MachineLog } from '../../../src/peer/operations/overview/machine-log.ts'
-import { finder } from '../../../src/peer/operations/overview/search.ts'
+import { wordMatcher } from '../../../src/peer/operations/overview/search.ts'
 import { describeSettings } from '../../../src/peer/operations/overview/settings.ts'
 import { type Sample, withSample } from '../../../src/peer/operations/overview/space-log.ts'
 import { VirtualClock } from '../../twins/clock.ts'
@@ -118,9 +118,9 @@ test('the last sample of each hour is kept for a week, and of each day for a yea
 })
 
 test('search ignores case and accents, and an empty query finds nothing', () => {
-  assert.ok(finder('cafe 2026')('2026/Café am Meer.JPG'))
-  assert.ok(!finder('cafe 2025')('2026/Café am Meer.JPG'))
-  assert.ok(!finder('  ')('anything'))
+  assert.ok(wordMatcher('cafe 2026')('2026/Café am Meer.JPG'))
+  assert.ok(!wordMatcher('cafe 2025')('2026/Café am Meer.JPG'))
+  assert.ok(!wordMatcher('  ')('anything'))
 })
 
 test('folders and pins appear in the activity list and in search results', async () => {

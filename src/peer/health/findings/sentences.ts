@@ -22,13 +22,14 @@ import {
   withSameCause,
 } from './phrases.ts'
 
-export const unmetText = 'this machine has not reached its cluster yet, and knows nothing about the copies there'
+export const clusterNotReachedText =
+  'this machine has not reached its cluster yet, and knows nothing about the copies there'
 export const lostCatalogText =
   'this machine has lost its catalog (the database of its content), and with it its open folders and all versions and pins that no other machine has'
 export const incompleteLockText =
   'this machine has lost part of its locked content, and has not recovered it from another machine yet'
 
-export const doubts: Record<Doubt, string> = {
+export const uncertainCountTexts: Record<Doubt, string> = {
   records: 'the machines are still exchanging their lists of folders and pins',
   damage: 'a machine has found damaged blocks, and is checking which copies they affect',
   silence: 'a machine does not answer, so its copies cannot be checked',
@@ -46,7 +47,7 @@ const aloneText = 'on this machine alone, and would be lost if its disk failed'
 /** The sentence for each cause. causes.ts explains each cause, and has the details that its findings carry. */
 const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => string } = {
   excluded: ({ trouble }) => trouble.what,
-  unmet: () => unmetText,
+  unmet: () => clusterNotReachedText,
   catalog: () => lostCatalogText,
   unreadable: ({ folder, lost }) => `in ${folder} ${lostText(lost)}`,
   unopened: ({ folder, why }) => `the folder ${folder} cannot be opened: ${why}`,
@@ -101,7 +102,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     `${counted(lost.files, 'file')} in ${folder} can be read when ${lost.away.join(' or ')} is online again`,
   offSite: (finding, context) => finding.lack.message + offSiteSuffix(finding, context),
   hidden: () => 'so many machines are offline that the copies of some pins and folders cannot be checked',
-  doubt: ({ doubt }) => doubts[doubt],
+  doubt: ({ doubt }) => uncertainCountTexts[doubt],
   staged: ({ mount }) => stagedIn(mount),
 
   sleepers(_, { facts }) {

@@ -1,42 +1,38 @@
-// A finding is a reason why content is not safe. This file says what each cause of a finding means for the commands
-// `wait` and `risk`; that is its view. The table must name every cause, so neither command can overlook one.
+// Translates findings (reasons why content is not safe) for the commands `wait` and `risk`. Each command has its own
+// labels: a finding with the `cause` 'failing' has the `kind` 'failed' in `wait`, and the `kind` 'unscanned' in `risk`.
+// causes.ts defines the causes. The table here must name them all, so neither command can overlook one.
 import type { MountInfo } from '../../../api/mounts.ts'
 import type { RiskFinding } from '../../../api/risk.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { strandedAdvice } from '../../mounts/text.ts'
 import { waitLimits } from '../../operations/wait/limits.ts'
-import { findingOf } from '../risk/decide.ts'
+import { riskFinding } from '../risk/decide.ts'
 import { riskLimits } from '../risk/limits.ts'
 import type { Cause, Finding } from './causes.ts'
-import { doubts, incompleteLockText, lostCatalogText, unmetText } from './sentences.ts'
+import { clusterNotReachedText, incompleteLockText, lostCatalogText, uncertainCountTexts } from './sentences.ts'
 
-interface View<C extends Cause> {
-  /**
-   * Turns the finding into a reason for `wait` to continue or fail. If omitted, the finding itself does not hold up
-   * `wait`.
-   */
+interface Translation<C extends Cause> {
+  /** Why `wait` continues or fails. If omitted, the finding itself does not hold up `wait`. */
   wait?: (finding: Finding<C>) => WaitReason
-  /** The finding's entry in the risk report. With `isLocal`, it applies only if this machine is assumed to be lost. */
+  /** The finding's entry in the report of `risk`, which says what the loss of a machine or zone would destroy. */
   risk?: (finding: Finding<C>) => RiskFinding | undefined
-  isLocal?: true
+  /** The entry applies only if this machine is among the lost ones. */
+  isRiskOnlyIfSelfLost?: true
 }
 
-/**
- * For causes that need no view, because `wait` and `risk` evaluate the same proofs in more detail: `wait` for each
- * folder and pin, and `risk` for each file and the assumed loss.
- */
-const coveredByProofs = {}
+/** Needs no translation, because both commands check the copies themselves: `wait` by folder and pin, `risk` by file. */
+const checkedByCommands = {}
 
 function uncheckedRisk(why: string): RiskFinding {
-  return findingOf('unchecked', 'unknown', { why })
+  return riskFinding('unchecked', 'unknown', { why })
 }
 
 /** The risk of losing `count` files, of which `paths` may list only some. */
-function lossOf(kind: RiskFinding['kind'], paths: readonly string[], count = paths.length): RiskFinding | undefined {
+function lossRisk(kind: RiskFinding['kind'], paths: readonly string[], count = paths.length): RiskFinding | undefined {
   if (count === 0) return undefined
 
   const items = paths.slice(0, riskLimits.itemsMax).sort()
-  return findingOf(kind, 'loss', { count, items })
+  return riskFinding(kind, 'loss', { count, items })
 }
 
 /** The number of files that hold up `wait`, and the first few of their paths. */
@@ -44,62 +40,65 @@ function awaitedFiles(paths: readonly string[], files = paths.length): Pick<Wait
   return { files, paths: paths.slice(0, waitLimits.pathsNamed) }
 }
 
-const unreadable: View<'unreadable' | 'asleep'> = {
-  risk({ lost: { files, paths, away } }) {
-    const loss = lossOf('files', paths, files)
+const unreadableFiles: Translation<'unreadable' | 'asleep'> = {
+  risk({ lost: { files, paths, away: offlinePeers } }) {
+    const loss = lossRisk('files', paths, files)
     if (!loss) return undefined
 
     return {
       ...loss,
-      severity: away.length > 0 ? 'unknown' : 'loss',
-      obstacles: away.map((peerId) => ({ reason: 'offline', peerId })),
+      severity: offlinePeers.length > 0 ? 'unknown' : 'loss',
+      obstacles: offlinePeers.map((peerId) => ({ reason: 'offline', peerId })),
       unreadable: true,
     }
   },
 }
 
-const staged: View<'stuck' | 'staged'> = {
+/** Changes that were made in a mount and are not in the folder yet. */
+const stagedChanges: Translation<'stuck' | 'staged'> = {
   wait({ mount }) {
     return { kind: waitKindOf(mount), files: mount.staged ?? undefined, paths: [mount.path], why: mount.stagedWhy }
   },
   risk({ mount }) {
     const severity = mount.staged ? 'loss' : 'unknown'
-    return findingOf('staged', severity, { count: mount.staged ?? 0, why: mount.stagedWhy })
+    return riskFinding('staged', severity, { count: mount.staged ?? 0, why: mount.stagedWhy })
   },
-  isLocal: true,
+  isRiskOnlyIfSelfLost: true,
 }
 
-function waitKindOf({ stagedWhy, open }: MountInfo): WaitReason['kind'] {
+function waitKindOf({ stagedWhy, open: openFiles }: MountInfo): WaitReason['kind'] {
   if (stagedWhy) return 'staged'
 
-  return open > 0 ? 'changing' : 'scanning'
+  return openFiles > 0 ? 'changing' : 'scanning'
 }
 
-const views: { [C in Cause]: View<C> } = {
+const translations: { [C in Cause]: Translation<C> } = {
   excluded: {
-    wait: ({ trouble }) => ({ kind: 'excluded', why: `${trouble.what}; ${trouble.mend}` }),
+    wait: ({ trouble: { what: problem, mend: remedy } }) => ({ kind: 'excluded', why: `${problem}; ${remedy}` }),
     risk: ({ trouble }) => uncheckedRisk(trouble.what),
   },
-  unmet: { risk: () => uncheckedRisk(unmetText) },
+  unmet: { risk: () => uncheckedRisk(clusterNotReachedText) },
   catalog: { risk: () => uncheckedRisk(lostCatalogText) },
   lock: {
     wait: () => ({ kind: 'failing', why: incompleteLockText }),
     risk: () => uncheckedRisk(incompleteLockText),
   },
-  unreadable,
-  asleep: unreadable,
+  unreadable: unreadableFiles,
+  asleep: unreadableFiles, // The machine that has the files is switched off for now.
+
+  // The counts of copies may be incomplete, because a machine does not answer, for example.
   doubt: {
-    wait({ doubt, unreached }) {
-      if (doubt === 'silence') return { kind: 'unreached', peers: [...unreached] }
-      if (doubt === 'records') return { kind: 'untracked', why: doubts.records }
+    wait({ doubt: reason, unreached }) {
+      if (reason === 'silence') return { kind: 'unreached', peers: [...unreached] }
+      if (reason === 'records') return { kind: 'untracked', why: uncertainCountTexts.records }
       return { kind: 'asking' }
     },
   },
 
-  stuck: staged,
-  staged,
+  stuck: stagedChanges,
+  staged: stagedChanges,
 
-  // The next two causes have no `risk` view, because `risk` lists the local files of mounts itself.
+  // The next two causes have no `risk` entry, because `risk` lists the local files of mounts itself.
   stranded: {
     wait: ({ mount }) => ({ kind: 'unshareable', ...awaitedFiles(mount.stranded!), why: strandedAdvice(mount) }),
   },
@@ -107,33 +106,33 @@ const views: { [C in Cause]: View<C> } = {
 
   unopened: {
     wait: ({ why }) => ({ kind: 'failed', why }),
-    risk: ({ why }) => findingOf('paused', 'unknown', { why }),
-    isLocal: true,
+    risk: ({ why }) => riskFinding('paused', 'unknown', { why }),
+    isRiskOnlyIfSelfLost: true,
   },
   failing: {
     wait: ({ why }) => ({ kind: 'failed', why }),
-    risk: ({ why }) => findingOf('unscanned', 'unknown', { why }),
-    isLocal: true,
+    risk: ({ why }) => riskFinding('unscanned', 'unknown', { why }),
+    isRiskOnlyIfSelfLost: true,
   },
   paused: {
     wait: ({ why }) => ({ kind: 'directory', why }),
-    risk: ({ why }) => findingOf('paused', 'unknown', { why }),
-    isLocal: true,
+    risk: ({ why }) => riskFinding('paused', 'unknown', { why }),
+    isRiskOnlyIfSelfLost: true,
   },
   revoked: {
     wait: () => ({ kind: 'revoked' }),
-    risk: () => findingOf('paused', 'unknown', { why: 'this machine no longer has access to it' }),
-    isLocal: true,
+    risk: () => riskFinding('paused', 'unknown', { why: 'this machine no longer has access to it' }),
+    isRiskOnlyIfSelfLost: true,
   },
   held: {
     wait: ({ paths, files }) => ({ kind: 'held', ...awaitedFiles(paths, files) }),
-    risk: ({ paths, files }) => lossOf('unshareable', paths, files),
-    isLocal: true,
+    risk: ({ paths, files }) => lossRisk('unshareable', paths, files),
+    isRiskOnlyIfSelfLost: true,
   },
   unshareable: {
     wait: ({ paths, why }) => ({ kind: 'unshareable', ...awaitedFiles(paths), why }),
-    risk: ({ paths }) => lossOf('unshareable', paths),
-    isLocal: true,
+    risk: ({ paths }) => lossRisk('unshareable', paths),
+    isRiskOnlyIfSelfLost: true,
   },
   localChanges: {
     wait({ changes }) {
@@ -142,36 +141,36 @@ const views: { [C in Cause]: View<C> } = {
     },
     risk({ changes }) {
       const paths = changes.filter(({ change }) => change !== 'deleted').map(({ path }) => path)
-      return lossOf('localChanges', paths)
+      return lossRisk('localChanges', paths)
     },
-    isLocal: true,
+    isRiskOnlyIfSelfLost: true,
   },
 
-  // Recent changes have no `wait` view, because `wait` covers only the changes that were made before it began.
+  // Recent changes have no `wait` entry, because `wait` covers only the changes that were made before it began.
   recent: {
-    risk: ({ files }) => findingOf('unscanned', 'unknown', { count: files }),
-    isLocal: true,
+    risk: ({ files }) => riskFinding('unscanned', 'unknown', { count: files }),
+    isRiskOnlyIfSelfLost: true,
   },
 
-  onlyStorage: coveredByProofs,
-  sparse: coveredByProofs,
-  onlyMachine: coveredByProofs,
-  blocked: coveredByProofs,
-  single: coveredByProofs,
-  copying: coveredByProofs,
-  awaited: coveredByProofs,
-  pinsShort: coveredByProofs,
-  pinsSingle: coveredByProofs,
-  pinsCopying: coveredByProofs,
-  offline: coveredByProofs,
-  sleepers: coveredByProofs,
-  unconnected: coveredByProofs,
-  hidden: coveredByProofs,
-  versions: coveredByProofs,
-  offSite: coveredByProofs,
-  offSitePending: coveredByProofs,
-  offSiteEnded: coveredByProofs,
-  uncounted: coveredByProofs,
+  onlyStorage: checkedByCommands,
+  sparse: checkedByCommands,
+  onlyMachine: checkedByCommands,
+  blocked: checkedByCommands,
+  single: checkedByCommands,
+  copying: checkedByCommands,
+  awaited: checkedByCommands,
+  pinsShort: checkedByCommands,
+  pinsSingle: checkedByCommands,
+  pinsCopying: checkedByCommands,
+  offline: checkedByCommands,
+  sleepers: checkedByCommands,
+  unconnected: checkedByCommands,
+  hidden: checkedByCommands,
+  versions: checkedByCommands,
+  offSite: checkedByCommands,
+  offSitePending: checkedByCommands,
+  offSiteEnded: checkedByCommands,
+  uncounted: checkedByCommands,
 
   // `risk` checks recovery kits itself for the assumed loss, through kits/papers.ts.
   kitOutdated: {},
@@ -181,8 +180,8 @@ const views: { [C in Cause]: View<C> } = {
   keyEnded: {},
 }
 
-function viewOf<C extends Cause>({ cause }: Finding<C>): View<C> {
-  return views[cause]
+function translationOf<C extends Cause>({ cause }: Finding<C>): Translation<C> {
+  return translations[cause]
 }
 
 function withFolder<T>(entry: T, { folder }: Finding): T {
@@ -193,7 +192,7 @@ export function waitReasonsOf(findings: readonly Finding[]): WaitReason[] {
   const reasons: WaitReason[] = []
 
   for (const finding of findings) {
-    const reason = viewOf(finding).wait?.(finding)
+    const reason = translationOf(finding).wait?.(finding)
     if (reason) reasons.push(withFolder(reason, finding))
   }
 
@@ -204,10 +203,10 @@ export function risksOf(findings: readonly Finding[], { isSelfLost }: { isSelfLo
   const risks: RiskFinding[] = []
 
   for (const finding of findings) {
-    const view = viewOf(finding)
-    if (view.isLocal && !isSelfLost) continue
+    const translation = translationOf(finding)
+    if (translation.isRiskOnlyIfSelfLost && !isSelfLost) continue
 
-    const risk = view.risk?.(finding)
+    const risk = translation.risk?.(finding)
     if (risk) risks.push(withFolder(risk, finding))
   }
 

@@ -6,7 +6,7 @@ import { readersOf } from '../../../folders/private/access.ts'
 import { recoverabilityOf } from '../../kits/recoverability.ts'
 import type { Components } from '../../node/assemble.ts'
 import type { Online } from '../../node/online.ts'
-import { absentHeirs, findingOf } from './decide.ts'
+import { absentHeirs, riskFinding } from './decide.ts'
 import type { Check } from './evidence.ts'
 import type { FolderCheck } from './folder-risk.ts'
 
@@ -19,7 +19,7 @@ export async function lastReaderRisk(
   { id, soleReads }: { id: string; soleReads: readonly string[] },
   check: FolderCheck,
 ): Promise<RiskFinding[]> {
-  if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await recoverabilityOf(online, id, check))]
+  if (soleReads.includes(id)) return [riskFinding('soleReader', 'loss', await recoverabilityOf(online, id, check))]
 
   const readers = readersOf(online.components, id).map(({ peer }) => peer)
   const heirs = readers.filter((peer) => !check.targets.has(peer))
@@ -38,7 +38,7 @@ export function adminRisk({ members, ledger }: Components, check: Check): RiskFi
   const areAllAdmins = admins.length === survivors.length
   if (!losesAdmin || areAllAdmins) return []
 
-  if (admins.length === 0) return [findingOf('soleAdmin', 'access')]
+  if (admins.length === 0) return [riskFinding('soleAdmin', 'access')]
   return absentHeirs('soleAdmin', admins, isAbsent(members, check))
 }
 

@@ -8,7 +8,7 @@ import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { Components } from '../../node/assemble.ts'
 import type { Online } from '../../node/online.ts'
 import { joinedSurvivors, lastReaderRisk } from './access-risk.ts'
-import { findingOf, RiskTally } from './decide.ts'
+import { RiskTally, riskFinding } from './decide.ts'
 import type { Check } from './evidence.ts'
 import { levels } from './exposure.ts'
 import { contentRisk, type FolderCheck } from './folder-risk.ts'
@@ -84,7 +84,7 @@ function checkContent(
 
   return checking.catch((error: unknown) => {
     check.signal.throwIfAborted()
-    return [findingOf('unchecked', 'unknown', { why: sentenceOf(error) })]
+    return [riskFinding('unchecked', 'unknown', { why: sentenceOf(error) })]
   })
 }
 

@@ -64,10 +64,10 @@ export function absentHeirs(
   isAbsent: (peer: PeerId) => boolean,
 ): RiskFinding[] {
   const obstacles = heirs.map((peerId): Obstacle => ({ reason: 'offline', peerId }))
-  return heirs.every(isAbsent) ? [findingOf(kind, 'unknown', { obstacles })] : []
+  return heirs.every(isAbsent) ? [riskFinding(kind, 'unknown', { obstacles })] : []
 }
 
-export function findingOf(
+export function riskFinding(
   kind: RiskFinding['kind'],
   severity: RiskFinding['severity'],
   details: Partial<RiskFinding> = {},
@@ -88,7 +88,7 @@ export class RiskTally {
     if (level === levels.proven) return
 
     const severity = level === levels.loss ? 'loss' : 'unknown'
-    const finding = this.#findingsByLevel.get(level) ?? findingOf(this.#kind, severity)
+    const finding = this.#findingsByLevel.get(level) ?? riskFinding(this.#kind, severity)
     this.#findingsByLevel.set(level, finding)
 
     finding.count++

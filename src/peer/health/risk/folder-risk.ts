@@ -17,7 +17,7 @@ import type { State } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { Remainder } from '../../operations/barrier.ts'
 import { blockLevels, levelOfContent, type RatedGroup } from './block-levels.ts'
-import { findingOf, RiskTally } from './decide.ts'
+import { RiskTally, riskFinding } from './decide.ts'
 import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
 import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from './exposure.ts'
 import { surveyPatiently } from './patient-survey.ts'
@@ -39,7 +39,7 @@ export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFind
   if (!failed && state !== 'scanning') return []
 
   const why = failed && codeOf(failed.error) !== 'TIMED_OUT' ? sentenceOf(failed.error) : undefined
-  return [findingOf('unscanned', 'unknown', { folder: folder.options.name, why })]
+  return [riskFinding('unscanned', 'unknown', { folder: folder.options.name, why })]
 }
 
 export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
@@ -63,10 +63,10 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   // These cases need no walk: the folder has no state here, cannot be checked, or is proven as a whole.
   if (!cid) {
     if (overall.level === levels.proven) return []
-    return [findingOf('changes', 'unknown', { obstacles: overall.obstacles })]
+    return [riskFinding('changes', 'unknown', { obstacles: overall.obstacles })]
   }
   if (groups.length === 0 && check.hasOutdatedMembers)
-    return [findingOf('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
+    return [riskFinding('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
   if (isComplete && overall.level === levels.proven) return []
 
   return await riskByFile(folder, { cid, state, groups, overall }, check)
@@ -115,7 +115,7 @@ async function riskByFile(
   const isProven = overall.level === levels.proven && levelOfBlock(cid) === levels.proven
   if (isProven || found.length > 0) return found
 
-  return [findingOf('changes', 'unknown', { obstacles })]
+  return [riskFinding('changes', 'unknown', { obstacles })]
 }
 
 /** Undefined if the folder has no index groups. */

@@ -14,7 +14,7 @@ interface Loss {
    * True if this report is only this machine's part of a report on a whole zone. The machine that assembles that report
    * detects unreadable files itself.
    */
-  isOwnPart: boolean
+  isPartOfZoneReport: boolean
 }
 
 /** Returns the risk report's `fileResults`, followed by the risks that `status` lists and they do not cover. */
@@ -52,7 +52,7 @@ function survivorsWithoutSpace(statusFindings: readonly Finding[], { targets }: 
 
 /** Whether the report has these unreadable files already, as is usual if only an absent machine has them. */
 function areUnreadableCovered(unreadable: RiskFinding, fileResults: readonly RiskFinding[], loss: Loss): boolean {
-  return loss.isOwnPart || fileResults.some((result) => includesUnreadable(result, unreadable))
+  return loss.isPartOfZoneReport || fileResults.some((result) => includesUnreadable(result, unreadable))
 }
 
 function includesUnreadable(result: RiskFinding, unreadable: RiskFinding): boolean {

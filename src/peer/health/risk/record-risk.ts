@@ -7,7 +7,7 @@ import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import { isFolderState, keysOfSet, type Pin, pinKey, pinPrefix } from '../../../content/pins/pin.ts'
 import { definitionOf, folderPrefix } from '../../../folders/registry/definitions.ts'
 import type { Components } from '../../node/assemble.ts'
-import { exposureOfRecord, findingOf, RiskTally, untracked } from './decide.ts'
+import { exposureOfRecord, RiskTally, riskFinding, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { type Exposure, levels, worstOf } from './exposure.ts'
 
@@ -21,7 +21,7 @@ export function uncheckedRecords({ silent }: Check, copies: number): RiskFinding
   if (silent.size === 0 || silent.size < copies) return []
 
   const obstacles = Array.from(silent, (peerId): Obstacle => ({ reason: 'offline', peerId }))
-  return [findingOf('unchecked', 'unknown', { obstacles })]
+  return [riskFinding('unchecked', 'unknown', { obstacles })]
 }
 
 /**

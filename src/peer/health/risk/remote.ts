@@ -5,7 +5,7 @@ import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Online } from '../../node/online.ts'
 import { isExposedAt } from '../../node/zone-risk.ts'
-import { findingOf } from './decide.ts'
+import { riskFinding } from './decide.ts'
 import { riskLimits } from './limits.ts'
 
 /** `remote`: the other machines that would be lost, without storage machines. */
@@ -14,7 +14,7 @@ export async function remoteRisk(
   { remote, zone, signal }: { remote: readonly PeerId[]; zone: string | undefined; signal: AbortSignal },
 ): Promise<RiskFinding[]> {
   if (remote.length === 0) return []
-  if (zone === undefined || ledger.roleOf(members.self) === 'storage') return [findingOf('remote', 'unknown')]
+  if (zone === undefined || ledger.roleOf(members.self) === 'storage') return [riskFinding('remote', 'unknown')]
 
   const ask = async (peerId: PeerId): Promise<Obstacle[]> => {
     if (pins.pool.groups.isAway(peerId)) return [{ reason: 'offline', peerId }]
@@ -26,5 +26,5 @@ export async function remoteRisk(
   }
 
   const obstacles = (await Promise.all(remote.map(ask))).flat()
-  return obstacles.length > 0 ? [findingOf('remote', 'unknown', { obstacles })] : []
+  return obstacles.length > 0 ? [riskFinding('remote', 'unknown', { obstacles })] : []
 }

@@ -24,7 +24,7 @@ import { exclusionOf } from '../problems/evidence.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { adminRisk } from './access-risk.ts'
 import { folderRisk } from './cluster-folders.ts'
-import { conclude, findingOf, RiskTally, repeats } from './decide.ts'
+import { conclude, RiskTally, repeats, riskFinding } from './decide.ts'
 import type { Check } from './evidence.ts'
 import { type FolderCheck, scanRisk } from './folder-risk.ts'
 import { folderSets } from './folder-sets.ts'
@@ -49,7 +49,7 @@ export interface RiskQuestion {
    * True if another machine of the zone requested this report. That machine queries the zone's remaining machines
    * itself.
    */
-  isOwnPart?: boolean
+  isPartOfZoneReport?: boolean
   /** If set, the report waits for copies that are on their way, and ignores pins that are added meanwhile. */
   patience?: Patience | undefined
   clock: Clock
@@ -58,7 +58,7 @@ export interface RiskQuestion {
 
 /** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
 export async function riskReport(online: Online, question: RiskQuestion): Promise<RiskReport> {
-  const { safety, store, isOwnPart = false, clock, signal } = question
+  const { safety, store, isPartOfZoneReport = false, clock, signal } = question
   const components = requireMember(online.components)
   const { members, ledger } = components
   const { self } = members
@@ -81,7 +81,11 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   // Add the risks that `status` lists and the checks have not found.
   const { folders, pins } = stored
   const fileFindings = [...folders.findings, ...unshared.findings, ...pins.findings, ...stored.names.findings]
-  const contentFindings = withListed(fileFindings, statusFindings, { isSelfLost, targets: check.targets, isOwnPart })
+  const contentFindings = withListed(fileFindings, statusFindings, {
+    isSelfLost,
+    targets: check.targets,
+    isPartOfZoneReport,
+  })
 
   // Drop the findings about records that add nothing to those about content.
   const recordFindings = stored.lostRecords.findings.filter(
@@ -89,7 +93,7 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   )
 
   // Only the other lost machines can check their own disks.
-  const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
+  const remote = isPartOfZoneReport ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
 
   const { verdict, findings } = conclude([
     ...contentFindings,
@@ -219,5 +223,5 @@ async function blockstoreRisk(
   if (!check.targets.has(check.self)) return []
 
   const unpinned = await unpinnedData(store, pins, check)
-  return unpinned ? [findingOf('blockstore', 'loss', { count: unpinned.blocks, bytes: unpinned.bytes })] : []
+  return unpinned ? [riskFinding('blockstore', 'loss', { count: unpinned.blocks, bytes: unpinned.bytes })] : []
 }

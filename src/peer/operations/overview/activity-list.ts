@@ -9,17 +9,17 @@ import { operationLimits } from '../limits.ts'
 import { isStorageHome } from '../role-guard.ts'
 import { copyHappenings, type Subject } from './copy-events.ts'
 import { namedSubjects, unnamedSubject } from './copy-subjects.ts'
-import type { Gathering } from './gathering.ts'
+import type { GatherOptions } from './gathering.ts'
 import { inFolder, type Kept, keptOf, ofMachine, pinAddedEntries, pinRemovedEntry } from './happenings.ts'
 import type { MachineLog } from './machine-log.ts'
 import type { OverviewDeps } from './overview-deps.ts'
 
-type ActivityQuery = Gathering & { most: number; isVerbose: boolean }
+type ActivityQuery = GatherOptions & { most: number; isVerbose: boolean }
 
 export async function* listActivity(
   deps: OverviewDeps,
   machines: MachineLog,
-  { most, isVerbose, onGap, signal }: ActivityQuery,
+  { most, isVerbose, onIncomplete, signal }: ActivityQuery,
 ): AsyncGenerator<Happening> {
   const online = deps.online()
   const nameOf = (peer: PeerId) => online?.machines.names.get(peer) ?? peer
@@ -33,7 +33,7 @@ export async function* listActivity(
 
   const ofMachines = machines.events.map((event) => ofMachine(event, nameOf))
   const ofFolders = await folderHappenings(online)
-  const { ofPins, pinLabels } = await pinHappenings(deps, online, nameOf, { isVerbose, onGap, signal })
+  const { ofPins, pinLabels } = await pinHappenings(deps, online, nameOf, { isVerbose, onIncomplete, signal })
   const ofCopies = isVerbose ? copyEvents(await namedSubjects(online?.folders, pinLabels, { signal })) : []
 
   const happenings = [...ofMachines, ...ofFolders, ...ofPins, ...ofCopies]
@@ -45,23 +45,23 @@ async function pinHappenings(
   deps: OverviewDeps,
   online: Online | undefined,
   nameOf: (peer: PeerId) => string,
-  { isVerbose, onGap, signal }: Omit<ActivityQuery, 'most'>,
+  { isVerbose, onIncomplete, signal }: Omit<ActivityQuery, 'most'>,
 ) {
   // Skip the pins of open folders, whose changes are listed file by file.
   const folderNames = new Set(online?.folders?.all().map(({ options }) => options.name))
   const isOfFolder = ({ label }: PinInfo) => folderNames.has(label ?? '')
   const pinLabels: Pick<PinInfo, 'cid' | 'label'>[] = []
 
-  // `untilGap` ends a listing at the first part that cannot be read, and reports that to `onGap`.
+  // `untilGap` ends a listing at the first part that cannot be read, and reports that to `onIncomplete`.
   const addedPins: Kept[] = []
-  for await (const pin of untilGap(deps.pins({ signal }), onGap)) {
+  for await (const pin of untilGap(deps.pins({ signal }), onIncomplete)) {
     const addedPin = !isOfFolder(pin) && keptOf(pin)
     if (addedPin) addedPins.push(addedPin)
     if (isVerbose) pinLabels.push({ cid: pin.cid, label: pin.label })
   }
   const ofPins: Happening[] = [...pinAddedEntries(addedPins, nameOf)]
 
-  for await (const pin of untilGap(deps.pins({ signal, removed: true }), onGap)) {
+  for await (const pin of untilGap(deps.pins({ signal, removed: true }), onIncomplete)) {
     const removal = !isOfFolder(pin) && pinRemovedEntry(pin)
     if (removal) ofPins.push(removal)
     if (isVerbose) pinLabels.push({ cid: pin.cid, label: pin.label })

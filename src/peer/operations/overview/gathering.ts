@@ -1,19 +1,29 @@
 // Helpers for listings that combine several sources, some of which may be incomplete.
 
-export interface Gathering {
+export interface GatherOptions {
   /** Called with the reason why one source may be incomplete. */
-  onGap: (error: unknown) => void
+  onIncomplete: (error: unknown) => void
   signal: AbortSignal
 }
 
-/** Yields what all sources have. Then throws if one of them may be incomplete, unless `partial` is set. */
-export async function* failingAtEnd<T>(
-  { partial }: { partial?: boolean | undefined },
-  gather: (onGap: Gathering['onGap']) => AsyncIterable<T>,
-): AsyncGenerator<T> {
-  const gaps: unknown[] = []
-  yield* gather((gap) => gaps.push(gap))
-  if (gaps.length > 0 && !partial) throw gaps[0]
+/** Collects the errors of the sources that one listing could not read in full. */
+export class IncompleteSources {
+  readonly #errors: unknown[] = []
+  readonly #allowsPartial: boolean
+
+  constructor({ partial = false }: { partial?: boolean | undefined }) {
+    this.#allowsPartial = partial
+  }
+
+  add = (error: unknown): void => {
+    this.#errors.push(error)
+  }
+
+  /** Yields the whole listing. Then throws the first error, if any, unless the caller accepts a partial listing. */
+  async *throwAfter<T>(listing: AsyncIterable<T>): AsyncGenerator<T> {
+    yield* listing
+    if (this.#errors.length > 0 && !this.#allowsPartial) throw this.#errors[0]
+  }
 }
 
 export async function* takeFirst<T>(most: number, all: AsyncIterable<T>): AsyncGenerator<T> {

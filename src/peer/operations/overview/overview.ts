@@ -15,10 +15,10 @@ import { learnMachines } from '../../node/catch-up.ts'
 import { operationTimes } from '../limits.ts'
 import { listActivity } from './activity-list.ts'
 import { FirstRun } from './first-run.ts'
-import { failingAtEnd, type Gathering, takeFirst } from './gathering.ts'
+import { IncompleteSources, takeFirst } from './gathering.ts'
 import { MachineLog } from './machine-log.ts'
 import type { OverviewDeps } from './overview-deps.ts'
-import { finder } from './search.ts'
+import { wordMatcher } from './search.ts'
 import { searchAll } from './search-all.ts'
 import { describeSettings } from './settings.ts'
 import { type Sample, SpaceLog } from './space-log.ts'
@@ -52,15 +52,16 @@ export class Overview implements PeerOverview, Worker {
   /** Answers another machine that asks whether the loss of a zone would lose data. */
   isExposed(zone: string, options: Abortable): Promise<boolean> {
     return this.#deps.operations.run(options, async (signal) => {
-      const { findings, self: isInZone } = await this.report({ machine: undefined, zone, isOwnPart: true, signal })
+      const report = await this.report({ machine: undefined, zone, isPartOfZoneReport: true, signal })
 
       // If this machine does not consider itself in the zone, it has not scanned its disks, and cannot rule out a loss.
-      if (!isInZone) return true
+      const isThisMachineInZone = report.self
+      if (!isThisMachineInZone) return true
 
-      // Findings about readers are ignored, because the asking machine knows the readers itself.
+      // Ignore findings about who can read private folders, because the asking machine knows that itself.
       const isAboutReaders = ({ kind, severity }: RiskReport['findings'][number]): boolean =>
         severity === 'access' || kind === 'soleReader'
-      return !findings.every(isAboutReaders)
+      return !report.findings.every(isAboutReaders)
     })
   }
 
@@ -85,15 +86,16 @@ export class Overview implements PeerOverview, Worker {
 
   activity: PeerOverview['activity'] = ({ most = 100, verbose = false, ...options } = {}) =>
     this.#deps.operations.stream(options, (signal) => {
-      const gather = (onGap: Gathering['onGap']) =>
-        listActivity(this.#deps, this.#machines, { most, isVerbose: verbose, onGap, signal })
-      return failingAtEnd(options, gather)
+      const incomplete = new IncompleteSources(options)
+      const query = { most, isVerbose: verbose, onIncomplete: incomplete.add, signal }
+      return incomplete.throwAfter(listActivity(this.#deps, this.#machines, query))
     })
 
   search: PeerOverview['search'] = (words, { most = 200, ...options } = {}) =>
     this.#deps.operations.stream(options, (signal) => {
-      const gather = (onGap: Gathering['onGap']) => searchAll(this.#deps, finder(words), { onGap, signal })
-      return takeFirst(most, failingAtEnd(options, gather))
+      const incomplete = new IncompleteSources(options)
+      const matches = searchAll(this.#deps, wordMatcher(words), { onIncomplete: incomplete.add, signal })
+      return takeFirst(most, incomplete.throwAfter(matches))
     })
 
   space: PeerOverview['space'] = (options = {}) => this.#deps.operations.stream(options, () => this.#spaceHistory())

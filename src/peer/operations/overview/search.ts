@@ -6,7 +6,7 @@ import { listDirectory } from '../../../content/files/read/list.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 
 /** Returns a test for whether a text has all the words, ignoring case and accents: `cafe` finds `Café`. */
-export function finder(words: string): (text: string) => boolean {
+export function wordMatcher(words: string): (text: string) => boolean {
   const wanted = plain(words).split(/\s+/).filter(Boolean)
   return (text) => {
     const given = plain(text)

@@ -5,9 +5,9 @@ import fc from 'fast-check'
 import {
   conclude,
   exposureOfRecord,
-  findingOf,
   RiskTally,
   repeats,
+  riskFinding,
   untracked,
 } from '../../../../src/peer/health/risk/decide.ts'
 import { exposureOfCopies, levelOfWrite, levels, worstOf } from '../../../../src/peer/health/risk/exposure.ts'
@@ -96,7 +96,7 @@ test('findings count everything, name a limited number, and the worst gives the 
     const exposures = all.map((level) => ({ level, obstacles: [] }))
     for (const [at, exposure] of exposures.entries()) tally.add(exposure, `file ${at}`, 10)
     const { verdict, findings } = conclude([
-      ...(isSoleAdmin ? [findingOf('soleAdmin', 'access')] : []),
+      ...(isSoleAdmin ? [riskFinding('soleAdmin', 'access')] : []),
       ...tally.findings,
     ])
     assert.equal(verdict, [isSoleAdmin ? 'access' : 'nothing', 'unknown', 'loss'][worstOf(exposures).level])
@@ -110,7 +110,7 @@ test('findings count everything, name a limited number, and the worst gives the 
 })
 
 test('the loss of one folder does not hide that the records of another are in doubt', () => {
-  const [records, lost] = [findingOf('records', 'unknown'), findingOf('files', 'loss', { folder: 'notes' })]
+  const [records, lost] = [riskFinding('records', 'unknown'), riskFinding('files', 'loss', { folder: 'notes' })]
   const folder = (name: string) => ({ name, private: false, holders: ['nas'], complete: true })
   assert.equal(repeats(records, [lost], [folder('notes')]), true)
   assert.equal(repeats(records, [lost], [folder('notes'), folder('photos')]), false)

@@ -28,7 +28,7 @@ const factsOf = (disk, more) => ({
   ...{ replicas: {}, waiting: { pins: 0, reasons: [], unreached: [] }, machines: 2, ...more },
   folders: [{ name: 'docs', copies: 2, is: 'safe', disk }],
 })
-const here = { targets: new Set(['self']), isSelfLost: true, isOwnPart: false }
+const here = { targets: new Set(['self']), isSelfLost: true, isPartOfZoneReport: false }
 
 test('with proven copies, wait and risk find something exactly if status is not plainly safe', () => {
   fc.assert(
