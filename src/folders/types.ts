@@ -196,8 +196,8 @@ export type FolderMode = 'both' | 'send' | 'receive'
 export interface DiskOptions {
   /** The caller retries, so opening should fail rather than wait for a disk that may hang. */
   isTriedAgain?: boolean
-  /** Identifies this disk's index. It is random, and new each time a folder is opened at a path. */
-  id: string
+  /** This machine's writer ID, under which the disk's index is stored. New each time a folder is opened at a path. */
+  writer: string
   /** The absolute path of the folder's directory on this machine. */
   path: string
   mode: FolderMode

@@ -133,7 +133,7 @@ async function carryOverAppliedState(
   options: OpenFolderOptions,
 ): Promise<void> {
   const roots = new StateRoots(target.store.pins, { id: target.id, writer: options.writer, keeps: keepsOf(options) })
-  const lastApplied = roots.done
+  const lastApplied = roots.lastApplied
   if (!lastApplied) return await roots.leaveDisk()
 
   const source = target.store.has(lastApplied) ? target.store : store
@@ -145,7 +145,7 @@ async function carryOverAppliedState(
   await using writer = target.store.writer(lease)
   await writer.put(block)
   await writer.flush()
-  await roots.keepDone(block.cid)
+  await roots.keepApplied(block.cid)
 }
 
 function indexOf(table: Table, { writer }: OpenFolderOptions): Table {

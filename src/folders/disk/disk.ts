@@ -82,11 +82,11 @@ export class Disk implements FolderDisk {
 
   /** The root must exist, and its path must be absolute, with symbolic links resolved. */
   static async open(deps: PartsDeps, options: DiskOptions): Promise<Disk> {
-    const index = new FileIndex(deps.table, options.id)
+    const index = new FileIndex(deps.table, options.writer)
     await index.migrate()
 
     // A baseline is needed at the first opening, which alone reads `rootStat`, and when more of the folder is selected.
-    const isFirstOpening = !index.opening
+    const isFirstOpening = !index.rootIdentity
     const rootStat = isFirstOpening ? await deps.files.stat(options.path) : undefined
     const hasSelectionGrown = () => !new Selection(index.selection.tracked).includes(new Selection(options.only))
     const needsBaseline = rootStat !== undefined || hasSelectionGrown()
@@ -94,7 +94,7 @@ export class Disk implements FolderDisk {
 
     if (isLean(options)) await index.setLean(true)
     await recordSelection(index, options.only)
-    if (rootStat) await index.write([{ opening: { device: rootStat.device, fingerprint: rootStat.fingerprint } }])
+    if (rootStat) await index.write([{ rootIdentity: { device: rootStat.device, fingerprint: rootStat.fingerprint } }])
 
     return new Disk(deps, options, index)
   }

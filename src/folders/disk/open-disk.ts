@@ -1,5 +1,7 @@
 // Opens a folder's `Disk` on the real file system: it finishes a move of the folder, and makes its directory the first
 // time. The simulator and tests give `Disk.open` a file system in memory instead.
+//
+// The index records the files in the directory, and is stored under this machine's writer ID (`writer`).
 import { dirname, join, resolve } from 'node:path'
 import { withDeadline } from '../../base/abort.ts'
 import { silentMs } from '../../base/disk-calls.ts'
@@ -27,22 +29,21 @@ export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<Fo
 
   await finishRelocation(deps, options)
   // Create the directory only the first time. Later, a missing directory must not appear as an empty one.
-  if (!wasOpenedBefore(new FileIndex(deps.table, options.id))) await makeFolders(options.path)
+  if (!wasOpenedBefore(new FileIndex(deps.table, options.writer))) await makeFolders(options.path)
 
-  const replacedFilesPath = join(deps.home, 'replaced', options.id)
+  const replacedFilesPath = join(deps.home, 'replaced', options.writer)
   await makeFolders(replacedFilesPath)
 
   const path = await realPath(options.path).catch(() => resolve(options.path))
-  const parts = { files: userFiles(deps), asides: replacedFilesPath, home: await realPath(deps.home) }
+  const parts = { files: userFiles(deps), replacedFilesPath, home: await realPath(deps.home) }
   return await Disk.open({ ...deps, ...parts }, { ...options, path })
 }
 
-/** A folder's index records the identity of its directory (`opening`) once the folder has been opened. */
 function wasOpenedBefore(index: FileIndex): boolean {
-  return Boolean(index.opening)
+  return Boolean(index.rootIdentity)
 }
 
-/** Throws FOLDER_PAUSED if a folder's directory is no longer at its path. `writer` is the ID of the folder's index. */
+/** Throws FOLDER_PAUSED if a folder's directory is no longer at its path. */
 export async function requireDirectory(
   deps: Pick<DiskDeps, 'table' | 'clock' | 'random'>,
   { writer, path }: { writer: string; path: string | undefined },
@@ -80,27 +81,29 @@ async function diskAnswers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Pr
 /**
  * Carries out the remaining steps of moving a folder to another path:
  *
- * 1. `save` copies the index of its files. The copy is stored under the folder's ID, so the steps need `shared`.
+ * 1. `save` copies the index. The copy (`closedIndex`) is stored under the folder's ID instead of the writer ID.
  * 2. `clear` empties the index. After a crash, a missing file is then fetched instead of counting as deleted, at
  *    whichever path the folder is opened.
  * 3. `move` renames or copies the files, unless the user has moved them already.
  * 4. `compare` checks the files against the folder. holds/baseline.ts does that once the disk is open.
  */
-async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOptions): Promise<void> {
+async function finishRelocation(deps: DiskDeps, { writer, path, shared }: DiskOptions): Promise<void> {
   const { table } = deps
-  const relocation = relocationOf(table, id)
+  const relocation = relocationOf(table, writer)
   if (!relocation || !shared) return
 
-  const index = new FileIndex(table, id)
-  const isAt = (step: Relocation['step']): boolean => relocationOf(table, id)?.step === step
-  const goTo = (step: Relocation['step']): Promise<void> => table.write([setRelocation(id, { ...relocation, step })])
+  const { folderId } = shared
+  const index = new FileIndex(table, writer)
+  const isAt = (step: Relocation['step']): boolean => relocationOf(table, writer)?.step === step
+  const goTo = (step: Relocation['step']): Promise<void> =>
+    table.write([setRelocation(writer, { ...relocation, step })])
 
   // Each completed step stores the next one, so that the move continues there after a crash.
-  if (isAt('save')) await saveIndex({ table, index }, id, shared.folderId).then(() => goTo('clear'))
+  if (isAt('save')) await saveIndex({ table, index }, writer, folderId).then(() => goTo('clear'))
   if (isAt('clear')) await index.clear().then(() => goTo('move'))
 
   // If the folder is opened at a path other than the target, the move has failed, so delete its record.
-  if (relocation.to !== path) return await table.write([setRelocation(id, undefined)])
+  if (relocation.to !== path) return await table.write([setRelocation(writer, undefined)])
   if (!isAt('move')) return
 
   const { from, to, way } = relocation
@@ -111,13 +114,13 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
     await syncPath(dirname(to))
   }
 
-  await moveLocations(deps, closedIndex(table, shared.folderId), relocation)
+  await moveLocations(deps, closedIndex(table, folderId), relocation)
   await goTo('compare')
 }
 
 /**
- * Updates the store's records of where blocks are in the user's files. In a lean folder, those files are the only local
- * copy. A file that is only at the old path keeps its locations, and is later copied from there.
+ * Updates the store's records of where blocks are in the user's files. The store may have no other copy of
+ * those blocks. A file that is only at the old path keeps its locations, and is later copied from there.
  */
 async function moveLocations({ store, log }: DiskDeps, index: FileIndex, { from, to }: Relocation): Promise<void> {
   const filesWithLocations = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))

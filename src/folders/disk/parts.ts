@@ -46,7 +46,7 @@ export interface DiskDeps extends UserFilesDeps {
 export interface PartsDeps extends DiskDeps {
   files: UserFiles
   /** Absolute path of the directory for replaced files. */
-  asides: string
+  replacedFilesPath: string
 }
 
 /** The components that the scanner and the puller share. */
@@ -92,13 +92,13 @@ export interface DiskParts extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared
 }
 
 export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileIndex): DiskParts {
-  const { path, mode, id, shared } = options
+  const { path, mode, writer, shared } = options
   const root = new Root({ ...deps, index }, path)
   const volumes = new Volumes({ ...deps, root, mode })
   const spellings = new Spellings({ index, volumes })
   const twins = new Twins({ ...deps, index, spellings })
 
-  const base = { ...deps, mode, writer: id, index, root, state: twins.view(), turns: new Turns() }
+  const base = { ...deps, mode, writer, index, root, state: twins.view(), turns: new Turns() }
   const places = new AsidePlaces(base)
   // `deletions` is created further down, because it depends on the other parts. This is called only afterwards.
   const expectDeletions = (): (() => boolean) => deletions.expectMore()

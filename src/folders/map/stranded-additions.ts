@@ -4,14 +4,11 @@
 // *replaced* directory, and `x` belongs in `b`. But the new `a` may have new files too, so an entry follows only if it
 // was written by a machine that still had the old directory at that path. This file handles two cases:
 //
-// - `unseenMove` and `replacedIn`: two states are merged. The *renamer* has the move, and the *editor* the new file.
-// - `replacedBefore`: this disk adds a file, and the state already has a move that the disk has not applied yet.
+// - `additionsInMerge`: two states are merged. The *renamer* has the move, and the *adder* has the new file.
+// - `additionsInEdits`: this disk adds a file, and the state already has a move that the disk has not applied yet.
 //
-// stranded-unwritten.ts handles the third, in which this disk makes the move.
-//
-// A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, a
-// tag lists the dots of one version, and a state's version vector says which dots it has seen. A `Departure` is the
-// write (`by`) that took a directory from its `path`.
+// A row holds the current entries (`live`) and the earlier versions (`past`) of one name. Each write has an ID (`dot`),
+// and `hasSeen(vector, dot)` tells whether a state includes that write.
 import type { Edit } from '../types.ts'
 import { hasSeen, isSameContent, keyOfDot, type Side } from './entries.ts'
 import { departureOfReplaced, departuresOfReplaced, targetsOfReplaced } from './moved-directories.ts'
@@ -29,8 +26,8 @@ export interface Move {
   outdated?: readonly Entry[]
 }
 
-/** A replaced directory, with the entries that must follow it. */
-export interface Replaced extends Departure {
+/** A replaced directory: its old `path`, the write that moved it away (`by`), and the entries that must follow it. */
+export interface ReplacedDirectory extends Departure {
   /** The entries that were added to the directory without knowledge of its move, by their full paths. */
   added: Map<string, readonly Entry[]>
 }
@@ -45,7 +42,7 @@ export interface Transition {
 export async function movesOfAdded(
   nodes: Nodes,
   top: Directory | undefined,
-  replaced: readonly Replaced[],
+  replaced: readonly ReplacedDirectory[],
 ): Promise<Move[]> {
   const moves: Move[] = []
 
@@ -58,76 +55,87 @@ export async function movesOfAdded(
 }
 
 /**
- * The move of a directory that the state `renamer` has replaced and the state `editor` still has at `path`. Undefined
- * if `editor` has seen the move, so that entries cannot move back and forth between swapped directories.
+ * The move of a directory that the state `renamer` has replaced and the state `adder` still has at `path`. Undefined
+ * if `adder` has seen the move, so that entries cannot move back and forth between swapped directories.
  */
-export function unseenMove(path: string, renamer: Side, editor: Side): Departure | undefined {
-  const hasContents = Boolean(editor.row.below?.items)
+export function unseenMove(path: string, renamer: Side, adder: Side): Departure | undefined {
+  const hasContents = Boolean(adder.row.below?.items)
   if (!hasContents || renamer.row.past.length === 0) return undefined
 
-  // Look for the editor's directory among the renamer's earlier versions of this path.
-  const editorsDots = new Set(editor.row.live.map(({ dot }) => keyOfDot(dot)))
-  const departure = departureOfReplaced(path, renamer.row, editorsDots)
-  return departure && !hasSeen(editor.vector, departure.by) ? departure : undefined
+  // Look for the adder's directory among the renamer's earlier versions of this path.
+  const addersDots = new Set(adder.row.live.map(({ dot }) => keyOfDot(dot)))
+  const departure = departureOfReplaced(path, renamer.row, addersDots)
+  return departure && !hasSeen(adder.vector, departure.by) ? departure : undefined
 }
 
-/** Finds the entries that the state `editor` added to a directory, given its `unseenMove`. */
-export async function replacedIn(nodes: Nodes, departure: Departure, renamer: Side, editor: Side): Promise<Replaced[]> {
-  const added: Replaced['added'] = new Map()
+/** Finds the entries that the state `adder` added to a directory, given its `unseenMove`. */
+export async function additionsInMerge(
+  nodes: Nodes,
+  departure: Departure,
+  renamer: Side,
+  adder: Side,
+): Promise<ReplacedDirectory[]> {
+  const added: ReplacedDirectory['added'] = new Map()
 
   const search = async (
     parentPath: string,
     renamersDirectory: Directory | undefined,
-    editorsDirectory: Directory | undefined,
+    addersDirectory: Directory | undefined,
   ): Promise<void> => {
-    if (!editorsDirectory?.items) return
+    if (!addersDirectory?.items) return
 
-    for await (const differences of nodes.differences(renamersDirectory?.names, editorsDirectory.names)) {
-      for (const [name, knownRow, row] of differences) {
-        if (!row || !isAddition(row, knownRow, renamer)) continue
+    for await (const differences of nodes.differences(renamersDirectory?.names, addersDirectory.names)) {
+      for (const [name, renamersRow, row] of differences) {
+        if (!row || !isAddition(row, renamersRow, renamer)) continue
 
         const path = `${parentPath}/${name}`
         if (row.live.length > 0) added.set(path, row.live)
-        await search(path, knownRow?.below, row.below)
+        await search(path, renamersRow?.below, row.below)
       }
     }
   }
-  await search(departure.path, renamer.row.below, editor.row.below)
+  await search(departure.path, renamer.row.below, adder.row.below)
 
   return added.size > 0 ? [{ ...departure, added }] : []
 }
 
-/**
- * True if a row of the editor is new to the renamer. Files and directories that the renamer knew have either stayed at
- * their paths, or have their own recorded renames.
- */
-function isAddition({ live, past }: Row, knownRow: Row | undefined, { vector }: Side): boolean {
-  // Without a live entry, only the paths below this one matter. They are searched if the renamer lacks the name.
-  if (live.length === 0) return knownRow === undefined
+/** True if the adder's row is new to the renamer. What the renamer knew has stayed, or has its own recorded rename. */
+function isAddition({ live, past }: Row, renamersRow: Row | undefined, { vector }: Side): boolean {
+  // A row without entries may still have new files below it.
+  if (live.length === 0) return renamersRow === undefined
 
-  const hasKnownContent = ({ item }: Entry): boolean =>
-    item.type !== 'folder' && knownRow?.live.some((known) => isSameContent(known.item, item)) === true
-  if (live.some((entry) => hasSeen(vector, entry.dot) || hasKnownContent(entry))) return false
+  const renamerHasSeenIt = live.some(({ dot }) => hasSeen(vector, dot))
+  if (renamerHasSeenIt) return false
 
-  // If the editor has overwritten a version that is current for the renamer, the row is an edit and not an addition.
-  return !past.some((version) => isCurrentFor(vector, version))
+  const renamerHasSameFile = live.some((entry) => hasSameFile(renamersRow, entry))
+  if (renamerHasSameFile) return false
+
+  const isEditOfRenamersVersion = past.some((version) => isCurrentFor(vector, version))
+  if (isEditOfRenamersVersion) return false
+
+  return true
+}
+
+function hasSameFile(row: Row | undefined, { item }: Entry): boolean {
+  if (!row || item.type === 'folder') return false
+  return row.live.some((entry) => isSameContent(entry.item, item))
 }
 
 /** True if a state with this vector has seen the write of a version, but not the write that ended it. */
 function isCurrentFor(vector: Side['vector'], { dot, by: endedBy }: Version): boolean {
-  const hasSeenEnd = endedBy !== undefined && hasSeen(vector, endedBy)
-  return hasSeen(vector, dot) && !hasSeenEnd
+  if (endedBy && hasSeen(vector, endedBy)) return false
+  return hasSeen(vector, dot)
 }
 
 /**
  * Finds the entries that `edits` added to directories which were already replaced in the state `before`, but not yet on
  * the disk that made the edits.
  */
-export async function replacedBefore(
+export async function additionsInEdits(
   nodes: Nodes,
   { before, after }: Transition,
   edits: readonly Edit[],
-): Promise<Replaced[]> {
+): Promise<ReplacedDirectory[]> {
   // The edit of a new path has `within`: the nearest directory above it, with the version that the disk has of it.
   const additions = edits.filter(({ path, within }) => within && path.startsWith(`${within.path}/`))
   if (additions.length === 0) return []
@@ -136,11 +144,11 @@ export async function replacedBefore(
   const directories = Array.from(byDirectory.values(), ([first]) => first!.within!)
   const isNew = ({ dot }: Entry): boolean => !hasSeen(before.vector, dot)
 
-  const replaced: Replaced[] = []
+  const replaced: ReplacedDirectory[] = []
   for (const departure of await departuresOfReplaced(nodes, before.top, directories)) {
     const paths = byDirectory.get(departure.path)!.map(({ path }) => path)
 
-    const added: Replaced['added'] = new Map()
+    const added: ReplacedDirectory['added'] = new Map()
     for (const [path, { live }] of await rowsAt(nodes, after.top, paths)) added.set(path, live.filter(isNew))
     replaced.push({ ...departure, added })
   }

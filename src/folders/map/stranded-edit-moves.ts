@@ -8,7 +8,7 @@ import { traceDirectories } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { type Departure, departureOf, destinationsOf, lastOf } from './renames.ts'
-import { type Move, movesOfAdded, type Replaced } from './stranded-additions.ts'
+import { type Move, movesOfAdded, type ReplacedDirectory } from './stranded-additions.ts'
 import type { StrandedEdit } from './stranded-edits.ts'
 import type { Directory, Row, Version } from './types.ts'
 
@@ -41,7 +41,7 @@ export async function movesOfEdits(
   }
 
   // An edit wins over the deletion of its file, and then follows the directory as a new file does.
-  const revived: Replaced[] = []
+  const revived: ReplacedDirectory[] = []
   for (const edit of candidates) {
     if (destinations.has(edit)) continue
 

@@ -3,7 +3,7 @@
 import type { Edit } from '../types.ts'
 import type { Nodes } from './nodes.ts'
 import type { Departure, Stranded } from './renames.ts'
-import { type Replaced, replacedIn, unseenMove } from './stranded-additions.ts'
+import { additionsInMerge, type ReplacedDirectory, unseenMove } from './stranded-additions.ts'
 import { editedIn, type StrandedEdit } from './stranded-edits.ts'
 import { deletionsOfOutdated, strandedIn } from './stranded-rows.ts'
 import type { Directory, State } from './types.ts'
@@ -14,7 +14,7 @@ interface Findings {
   /** The deletions of entries that would become needless conflict copies. */
   outdated: Edit[]
   /** Additions to a directory that has moved, and whose path another one has taken. */
-  additionsToReplaced: Replaced[]
+  additionsToReplaced: ReplacedDirectory[]
   /** Edits of a file that has moved, and whose path another one has taken. */
   editsOfReplaced: StrandedEdit[]
 }
@@ -53,8 +53,8 @@ export async function strandedBetween(nodes: Nodes, one: State, other: State, jo
         // Has one side moved and replaced this directory, without the other knowing?
         const byOne = unseenMove(path, oneSide, otherSide)
         const byOther = unseenMove(path, otherSide, oneSide)
-        if (byOne) additionsToReplaced.push(...(await replacedIn(nodes, byOne, oneSide, otherSide)))
-        if (byOther) additionsToReplaced.push(...(await replacedIn(nodes, byOther, otherSide, oneSide)))
+        if (byOne) additionsToReplaced.push(...(await additionsInMerge(nodes, byOne, oneSide, otherSide)))
+        if (byOther) additionsToReplaced.push(...(await additionsInMerge(nodes, byOther, otherSide, oneSide)))
 
         if (!oneRow.below || !otherRow.below) continue
         const joinedRow = await nodes.row(inJoined.names, name)

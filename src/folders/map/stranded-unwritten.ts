@@ -2,7 +2,7 @@
 //
 // Suppose that another machine adds `a/x` and edits `a/y`. These changes are in the folder's state, but still
 // *unwritten*: this disk does not have them yet. Now the user renames `a` to `b` and creates a new `a`. Both changes
-// were made in the old directory, so they must move to `b`. stranded-additions.ts explains rows, dots and tags.
+// were made in the old directory, so they must move to `b`. moved-directories.ts explains rows, dots and tags.
 
 import type { Edit, TaggedPath } from '../types.ts'
 import { isDiscarded } from './discarded-paths.ts'
@@ -10,7 +10,7 @@ import { hasSeen, isAmong, isSameContent, keyOfDot } from './entries.ts'
 import { departuresOfReplaced } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { type Move, movesOfAdded, type Replaced, type Transition } from './stranded-additions.ts'
+import { type Move, movesOfAdded, type ReplacedDirectory, type Transition } from './stranded-additions.ts'
 import { parseTag } from './tags.ts'
 import type { Directory, Entry, Row } from './types.ts'
 
@@ -29,10 +29,10 @@ export async function movesOfUnwritten(
   const currentDirectories = directories.filter(({ path, tag }) => isCurrentVersion(rows.get(path), tag))
 
   const search = new UnwrittenSearch(nodes, edits, isUnwritten)
-  const replaced: Replaced[] = []
+  const replaced: ReplacedDirectory[] = []
   for (const departure of await departuresOfReplaced(nodes, after.top, currentDirectories)) {
     // The search fills `added` for this directory, and `search.changed` for all of them.
-    const added: Replaced['added'] = new Map()
+    const added: ReplacedDirectory['added'] = new Map()
     await search.collect(departure.path, rows.get(departure.path)!.below, added)
     if (added.size > 0) replaced.push({ ...departure, added })
   }
@@ -82,7 +82,11 @@ class UnwrittenSearch {
   }
 
   /** Adds the entries that follow the directory at `parentPath` to `added`. */
-  async collect(parentPath: string, directory: Directory | undefined, added: Replaced['added']): Promise<void> {
+  async collect(
+    parentPath: string,
+    directory: Directory | undefined,
+    added: ReplacedDirectory['added'],
+  ): Promise<void> {
     const names = directory?.items ? directory.names : undefined
 
     for await (const group of this.#nodes.groups(names)) {

@@ -15,7 +15,7 @@ import { type Author, editState } from './edits.ts'
 import { followRenames } from './follow-renames.ts'
 import { includes, joinStates } from './join.ts'
 import { moveAtOnce } from './move-edits.ts'
-import { movesOfAdded, replacedBefore } from './stranded-additions.ts'
+import { additionsInEdits, movesOfAdded } from './stranded-additions.ts'
 import { movesOfEdits } from './stranded-edit-moves.ts'
 import { editedBefore } from './stranded-edits.ts'
 import { strandedBetween } from './stranded-search.ts'
@@ -66,7 +66,7 @@ export async function editAndFollow(
   // The disk may lag behind the state: it may have edited a file, or added to a directory, that was already replaced.
   const editsOfReplaced = await editedBefore(nodes, states, edits)
   const editMoves = await movesOfEdits(nodes, top, editsOfReplaced)
-  const additionsToReplaced = await replacedBefore(nodes, states, edits)
+  const additionsToReplaced = await additionsInEdits(nodes, states, edits)
   const addedMoves = await movesOfAdded(nodes, top, additionsToReplaced)
 
   // If the edits replace a directory, its files that the disk has yet to write follow it.

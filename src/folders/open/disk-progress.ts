@@ -1,4 +1,5 @@
-// Tracks which state of a folder was last written to its directory, and lists the changes that remain to be written.
+// Tracks which state of a folder was last applied to its directory, and lists the changes that remain to be written.
+// The disk applies one state in each pass: it calls `changes`, writes them, and then reports with `noteApplied`.
 
 import type { CID } from 'multiformats/cid'
 import type { Breaks } from '../../base/breaks.ts'
@@ -13,24 +14,22 @@ import type { Changes, ChangesOptions, Wanted } from '../types.ts'
 
 interface Deps {
   nodes: Nodes
-  /** Its `state` is the current state, `done` the last one fully written, and `next` the one being written. */
   roots: StateRoots
   breaks: Breaks
   topOf: (state: CID) => Promise<State['top']>
 }
 
 export class DiskProgress {
-  /** The state that is being applied to the disk. */
-  target: CID | undefined
+  stateOfLatestPass: CID | undefined
   readonly #deps: Deps
   /**
-   * Paths that were edited since a state was last fully written to the disk, and so may differ from that state. The set
+   * Paths that were edited since a state was last fully applied to the disk, and so may differ from that state. The set
    * is not durable, so a disk that was behind when the last process ended gets a full comparison.
    */
   readonly #edited = new Set<string>()
   /**
    * Paths that an unfinished pass has listed for writing. It may have written them already, so they too may differ from
-   * the last fully written state.
+   * the last fully applied state.
    */
   readonly #listed = new Set<string>()
   #needsFullComparison: boolean
@@ -38,15 +37,15 @@ export class DiskProgress {
   constructor(deps: Deps) {
     this.#deps = deps
 
-    // Without a written state, the disk counts as behind even if the folder has no state either.
-    const { done, state } = deps.roots
-    const isDiskCurrent = done !== undefined && done.toString() === state?.toString()
+    // Without an applied state, the disk counts as behind even if the folder has no state either.
+    const { lastApplied, state: current } = deps.roots
+    const isDiskCurrent = lastApplied !== undefined && lastApplied.toString() === current?.toString()
     this.#needsFullComparison = !isDiskCurrent
   }
 
-  /** Begins a pass that writes this state to the disk. `isAll` in the result: every path is listed, changed or not. */
+  /** Begins a pass that applies this state to the disk. `isAll` in the result: every path is listed, changed or not. */
   changes({ cid, top }: { cid: CID | undefined; top: State['top'] }, options: ChangesOptions): Changes {
-    this.target = cid
+    this.stateOfLatestPass = cid
     const hasOverflowed = Math.max(this.#edited.size, this.#listed.size) >= folderLimits.changedPathsMax
     const isAll = this.#needsFullComparison || hasOverflowed || options.isAll === true
     return { root: cid?.toString() ?? '', isAll, wanted: this.#wanted(top, { ...options, isAll }) }
@@ -57,32 +56,31 @@ export class DiskProgress {
     if (this.#edited.size < folderLimits.changedPathsMax) this.#edited.add(path)
   }
 
-  /** Records that a pass has completely written the state `root`. The folder may have moved on to `present` since. */
-  async written(root: string, present: CID | undefined): Promise<void> {
+  /** Records that a pass has finished. `appliedCid` is the CID of its state, as `changes` returned it in `root`. */
+  async noteApplied(appliedCid: string, current: CID | undefined): Promise<void> {
     const { roots } = this.#deps
 
-    // Ignore a state that is neither the present one nor the one being written.
-    const writtenCid = [present, roots.next].find((cid) => cid?.toString() === root)
-    if (!writtenCid) return
-    const isPresent = writtenCid === present
+    // If the folder has changed during the pass, the pass's state was kept as `stillApplying`. Ignore any other state.
+    const isCurrent = current?.toString() === appliedCid
+    const applied = isCurrent ? current : roots.stillApplying
+    if (applied?.toString() !== appliedCid) return
 
-    await roots.keepDone(writtenCid)
+    await roots.keepApplied(applied)
     this.#needsFullComparison = false
 
     // Forget the listed paths, unless a pass for another state has begun.
-    if (writtenCid.equals(this.target)) this.#listed.clear()
+    if (applied.equals(this.stateOfLatestPass)) this.#listed.clear()
 
-    // Forget the edited paths only if the written state is still the present one. Otherwise some of the edits may
-    // belong to a later state.
-    if (isPresent) this.#edited.clear()
+    // If the folder has changed during the pass, some of the edits may belong to the later state.
+    if (isCurrent) this.#edited.clear()
   }
 
   async *#wanted(top: State['top'], { isAll, enters, signal }: ChangesOptions): AsyncGenerator<Wanted> {
     const { nodes, roots, breaks, topOf } = this.#deps
-    const done = isAll ? undefined : roots.done
+    const lastApplied = isAll ? undefined : roots.lastApplied
 
     try {
-      const before = done && (await topOf(done))
+      const before = lastApplied && (await topOf(lastApplied))
       const edited = isAll ? [] : this.#edited.union(this.#listed)
       for await (const wanted of wantedAfterEdits(nodes, { before, now: top, edited, enters })) {
         await breaks.due({ signal })

@@ -196,8 +196,6 @@ export class OpenFolder implements AsyncDisposable {
         passed: deps.pins.passed,
         mode,
         path,
-        // The directory's index is identified by the writer ID.
-        id: options.writer,
       }
       disk = scope.use(await deps.openDisk(state, diskOptions))
     } else if (hasOfflineFiles) {

@@ -45,7 +45,7 @@ async function renamedSince(
   store: BlockReader,
   { nodes, state, roots, cid }: SharedState,
   selected: readonly string[],
-  since: CID | undefined = roots.done,
+  since: CID | undefined = roots.lastApplied,
 ): Promise<string[]> {
   if (!since || since.equals(cid)) return []
 

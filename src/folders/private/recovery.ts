@@ -143,7 +143,7 @@ async function createFolder(
   // Store `root` as the folder's state before the folder is opened. It has no writer yet, and nothing is on its disk.
   if (root) {
     const stateRoots = new StateRoots(target.store.pins, { id, writer: '' })
-    await stateRoots.keepState(root, { next: undefined, written: undefined, isOwn: false })
+    await stateRoots.keepState(root, { stillApplying: undefined, written: undefined, isOwn: false })
   }
   await privateTable(table, id).write([{ put: sourceRow, value: Buffer.from(sourceId) }])
 

@@ -11,14 +11,13 @@ import type { DiskOptions } from '../types.ts'
  * Changing these options requires reopening the folder. The exception is `only`, which grows when a selected path is
  * renamed.
  */
-export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper' | 'room' | 'passed'> {
+export interface OpenFolderOptions extends Omit<DiskOptions, 'path' | 'shared' | 'keeper' | 'room' | 'passed'> {
   name: string
   /** The folder's ID. */
   id: string
   /** The local directory. Undefined: this machine reads and writes the folder without one. */
   path: string | undefined
   keepMs: number
-  writer: string
   /**
    * The writer ID under which changes are counted, if it is not `writer`. It is set after the home directory was
    * restored from a copy, or after a folder without a directory was given one.

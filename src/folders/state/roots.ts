@@ -28,7 +28,7 @@ export interface RootsOptions {
 
 interface StateChange extends Pick<RootsChange, 'writer' | 'isDeferred'> {
   /** If set, the state that is being applied to the disk, which gets a root of its own in the same change. */
-  next: CID | undefined
+  stillApplying: CID | undefined
   /** The block from `listOf` with the change's new content. */
   written: CID | undefined
   /** True if this machine made the change, so that the change's new content is stored here. */
@@ -43,10 +43,10 @@ interface RootNames {
   whole: string
   /** Followed by a CID: content that this machine has written, until it is in groups. */
   writtenPrefix: string
-  /** The state that is being applied to the disk. */
-  next: string
+  /** A state that was replaced by a newer one while it was being applied to the disk. */
+  stillApplying: string
   /** The last state that was fully applied to the disk. */
-  done: string
+  lastApplied: string
 }
 
 export class StateRoots {
@@ -67,8 +67,8 @@ export class StateRoots {
       state: `folder/${id}`,
       whole: `folder-whole/${id}`,
       writtenPrefix: `folder-written/${id}/`,
-      next: `folder-next/${writerId}`,
-      done: `folder-done/${writerId}`,
+      stillApplying: `folder-next/${writerId}`,
+      lastApplied: `folder-done/${writerId}`,
     }
   }
 
@@ -76,12 +76,12 @@ export class StateRoots {
     return this.#pins.kept(this.#names.state)
   }
 
-  get done(): CID | undefined {
-    return this.#pins.kept(this.#names.done)
+  get lastApplied(): CID | undefined {
+    return this.#pins.kept(this.#names.lastApplied)
   }
 
-  get next(): CID | undefined {
-    return this.#pins.kept(this.#names.next)
+  get stillApplying(): CID | undefined {
+    return this.#pins.kept(this.#names.stillApplying)
   }
 
   get whole(): CID | undefined {
@@ -112,14 +112,15 @@ export class StateRoots {
   }
 
   /** Makes `state` the folder's stored state. The option `writer` is the `BlockWriter` with the state's new blocks. */
-  async keepState(state: CID, { next, written, isOwn, ...changeOptions }: StateChange): Promise<void> {
+  async keepState(state: CID, { stillApplying, written, isOwn, ...changeOptions }: StateChange): Promise<void> {
     // A machine that had all content still has it all after a change of its own.
     const staysWhole = isOwn && this.isWhole
     if (this.#metadataOnly) await this.adapt()
 
     const edits: RootEdit[] = []
     if (written) edits.push({ name: this.#names.writtenPrefix + written, root: written })
-    if (next) edits.push({ name: this.#names.next, root: next, metadataOnly: this.#metadataOnly })
+    if (stillApplying)
+      edits.push({ name: this.#names.stillApplying, root: stillApplying, metadataOnly: this.#metadataOnly })
     edits.push({ name: this.#names.state, root: state, metadataOnly: this.#metadataOnly })
     if (staysWhole) edits.push({ name: this.#names.whole, root: state })
 
@@ -133,13 +134,13 @@ export class StateRoots {
   }
 
   /**
-   * Records the state as applied to the disk, and releases the `next` root, which would retain purged content. The
+   * Records the state as applied to the disk, and releases `stillApplying`, which would retain purged content. The
    * write is deferred: if a crash loses it, the whole disk is compared.
    */
-  async keepDone(state: CID): Promise<void> {
-    await this.#pins.keep(this.#names.done, state, {
+  async keepApplied(state: CID): Promise<void> {
+    await this.#pins.keep(this.#names.lastApplied, state, {
       metadataOnly: this.#metadataOnly,
-      drops: this.#names.next,
+      drops: this.#names.stillApplying,
       isDeferred: true,
     })
   }
@@ -157,7 +158,7 @@ export class StateRoots {
       await this.keepWhole(undefined)
     }
 
-    for (const name of [this.#names.state, this.#names.next, this.#names.done]) {
+    for (const name of [this.#names.state, this.#names.stillApplying, this.#names.lastApplied]) {
       const kept = this.#pins.kept(name)
       if (kept) await this.#pins.keep(name, kept, { metadataOnly: this.#metadataOnly })
     }
@@ -171,7 +172,7 @@ export class StateRoots {
 
   /** Releases the two states that describe the folder's directory on the disk. */
   async leaveDisk(): Promise<void> {
-    await this.#pins.release([this.#names.done, this.#names.next], superseded)
+    await this.#pins.release([this.#names.lastApplied, this.#names.stillApplying], superseded)
   }
 
   async drop(reason: Reason): Promise<void> {
@@ -179,7 +180,7 @@ export class StateRoots {
   }
 }
 
-/** For uses that touch neither `next` nor `done`, the only roots whose names need a writer ID. */
+/** For uses that touch neither `stillApplying` nor `lastApplied`, whose names alone need a writer ID. */
 function rootsWithoutDisk(pins: NamedRoots, id: string): StateRoots {
   return new StateRoots(pins, { id, writer: '' })
 }

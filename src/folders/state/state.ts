@@ -144,7 +144,7 @@ export class SharedState implements FolderState {
 
   /** The last `root` that has been applied to the local directory. */
   get done(): string | undefined {
-    return this.roots.done?.toString()
+    return this.roots.lastApplied?.toString()
   }
 
   mayUpgrade(): boolean {
@@ -161,7 +161,7 @@ export class SharedState implements FolderState {
 
   /** Notes that the state `root` has been applied to the local directory. */
   written(root: string): Promise<void> {
-    return this.#turns.run(() => this.#progress.written(root, this.#cid))
+    return this.#turns.run(() => this.#progress.noteApplied(root, this.#cid))
   }
 
   edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
@@ -525,8 +525,8 @@ export class SharedState implements FolderState {
     if (contentList) await writer.put(contentList)
 
     // If the disk is still applying the previous state, keep that too, because the disk will report it as written.
-    const beingApplied = this.#progress.target === this.#cid ? this.#cid : undefined
-    const kept = { next: beingApplied, written: contentList?.cid, isOwn: !joined, writer, isDeferred }
+    const stillApplying = this.#progress.stateOfLatestPass === this.#cid ? this.#cid : undefined
+    const kept = { stillApplying, written: contentList?.cid, isOwn: !joined, writer, isDeferred }
     await this.roots.keepState(block.cid, kept)
     this.nodes.flushed()
 

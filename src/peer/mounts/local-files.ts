@@ -5,7 +5,7 @@ import { describe } from '../../content/files/system/disk.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { systemMounts } from './kernel.ts'
-import { hasEntries, type takeIn } from './mount-point.ts'
+import { hasEntries, type Placement } from './mount-point.ts'
 import type { MountRow } from './rows.ts'
 
 /** True if files were saved in the mount point while nothing was mounted there. */
@@ -14,15 +14,17 @@ export async function hasFilesInMountPoint(row: MountRow): Promise<boolean> {
   return !isMountPoint && (await hasEntries(row.path))
 }
 
-/** Describes to `takeIn` the folder that the files of a mount point are moved into. */
-export function arrivalIn(folder: OpenFolder | undefined, clock: Clock): Parameters<typeof takeIn>[2] {
-  const { state: shared, options } = folder ?? {}
+/** How to add a mount point's files to a folder: which paths have a file, and how to name conflict copies. */
+export function placementIn(folder: OpenFolder | undefined, clock: Clock): Placement {
+  const machine = machineOf({ writer: folder?.options?.writer ?? '' })
+  const replica = folder?.state
+
   const hasFile = async (path: string): Promise<boolean> => {
-    const shown = await shared?.nodes.shownAt(shared.state.top, path.split('/'))
-    return shown !== undefined && shown.item.type !== 'folder'
+    const entry = await replica?.nodes.shownAt(replica.state.top, path.split('/'))
+    return entry !== undefined && entry.item.type !== 'folder'
   }
 
-  return { machine: machineOf({ writer: options?.writer ?? '' }), atMs: clock.nowMs(), hasFile }
+  return { machine, atMs: clock.nowMs(), hasFile }
 }
 
 /** False only if the path is known not to exist. */

@@ -67,7 +67,7 @@ export async function* filesBelow(directory: string, above = ''): AsyncGenerator
 }
 
 /** How to place the moved files. `machine` and `atMs` go into the name of a conflict copy. */
-interface Arrival {
+export interface Placement {
   machine: string
   atMs: number
   /** True if the folder has a file or symbolic link at this path, which a directory of that name would hide. */
@@ -75,22 +75,22 @@ interface Arrival {
 }
 
 /** Moves all entries of `from` into `to`. Throws MOUNT_REFUSED while a program is writing there, and any I/O error. */
-export async function takeIn(from: string, to: string, arrival: Arrival): Promise<void> {
+export async function moveSavedFiles(from: string, to: string, placement: Placement): Promise<void> {
   const device = (await fs.lstat(from)).dev
   const paths = await Array.fromAsync(filesBelow(from))
   const [openFile] = await filesInUse(paths.map((path) => join(from, path)))
   if (openFile) throw refused(`a program is writing '${openFile}', which was saved while the folder was not mounted`)
 
-  await moveEntries(from, to, { from, to, device, arrival })
+  await moveEntries(from, to, { from, to, device, placement })
 }
 
-/** One call of `takeIn`. */
+/** One call of `moveSavedFiles`. */
 interface Intake {
   from: string
   to: string
   /** The device of `from`. */
   device: number
-  arrival: Arrival
+  placement: Placement
 }
 
 async function moveEntries(source: string, target: string, intake: Intake): Promise<void> {
@@ -125,10 +125,10 @@ async function moveEntries(source: string, target: string, intake: Intake): Prom
 async function freePlace(
   target: string,
   { name, isDirectory }: { name: string; isDirectory: boolean },
-  { to, arrival }: Intake,
+  { to, placement }: Intake,
 ): Promise<string> {
   const fits = async (destination: string): Promise<boolean> => {
-    if (isDirectory && (await arrival.hasFile(relative(to, destination)))) return false
+    if (isDirectory && (await placement.hasFile(relative(to, destination)))) return false
 
     const other = await describe(destination)
     return !other || (other.isDirectory() && isDirectory)
@@ -137,7 +137,7 @@ async function freePlace(
   let destination = join(target, name)
   for (let count = 0; !(await fits(destination)); count++) {
     const number = count > 0 ? `${count}` : undefined
-    destination = join(target, conflictName(name, arrival.machine, arrival.atMs, number))
+    destination = join(target, conflictName(name, placement.machine, placement.atMs, number))
   }
 
   return destination

@@ -27,9 +27,9 @@ import { MountChild } from './child.ts'
 import { attachFolder, awaitFolder, type FindFolderDeps, openFolderOf, routeOf } from './find-folder.ts'
 import { clearDeadMount, isPotluckMount, unmount } from './kernel.ts'
 import { mountTimes } from './limits.ts'
-import { arrivalIn, hasFilesInMountPoint, mayExist } from './local-files.ts'
+import { hasFilesInMountPoint, mayExist, placementIn } from './local-files.ts'
 import { asMountError, hasOtherProblems, type MountStatus, mountInfoOf } from './mount-info.ts'
-import { hasEntries, takeIn, whileUnsealed } from './mount-point.ts'
+import { hasEntries, moveSavedFiles, whileUnsealed } from './mount-point.ts'
 import type { MountedFolderDeps } from './mounted-folder.ts'
 import { notEmpty, prepareDirectory, volumeOf } from './places.ts'
 import { rescueStaged } from './rescue.ts'
@@ -326,8 +326,8 @@ export class Mount {
 
   /** Moves the files in the mount point to the local files, and has the child process look at them. */
   async #takeIn(child: MountChild): Promise<void> {
-    const arrival = arrivalIn(this.folder, this.#deps.clock)
-    await takeIn(this.row.path, this.#localDirectory, arrival).finally(async () =>
+    const placement = placementIn(this.folder, this.#deps.clock)
+    await moveSavedFiles(this.row.path, this.#localDirectory, placement).finally(async () =>
       this.#setChildReport(await child.calls.takeIn()),
     )
   }

@@ -66,10 +66,13 @@ class Member {
       files: files.process(),
       random: this.#world.random,
       home: '/home',
-      asides: '/home',
+      replacedFilesPath: '/home',
     }
     const passed = { expiredBeforeMs: (periodMs) => clock.nowMs() - periodMs }
-    this.disk = await Disk.open({ ...deps, ...ports }, { ...options, keeper, passed, shared: this.shared })
+    this.disk = await Disk.open(
+      { ...deps, ...ports },
+      { ...options, writer: options.id, keeper, passed, shared: this.shared },
+    )
     this.#loops = this.disk.workers.map((worker) => new WorkerLoop({ worker, clock, log: silentLog }))
     for (const loop of this.#loops) loop.start()
   }

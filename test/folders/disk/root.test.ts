@@ -26,7 +26,7 @@ test('memory cards are distinguished by their contents after each absence', asyn
   const index = new FileIndex(new MemoryTable(), 'id')
   const item = { type: 'folder', mode: 0o755 } as const
   await index.write([
-    { opening: { device: 2, fingerprint: '' } },
+    { rootIdentity: { device: 2, fingerprint: '' } },
     { entry: { path: 'a', tag: 'tag', item, stat: fileOf(1), isMount: false } },
   ])
   const root = new Root({ files, index }, '/card')
@@ -52,7 +52,7 @@ test('a disk without birth times is recognized after its last empty directory wa
     const rows = Object.entries(entry).map(([path, stat]) => ({
       entry: { path, tag: 'tag', item, stat, isMount: false },
     }))
-    await index.write([{ opening: top }, ...rows])
+    await index.write([{ rootIdentity: top }, ...rows])
     return await new Root({ files, index }, '/card').require().then(Boolean, () => false)
   }
   assert.equal(await isAccepted(top, { a: top, 'a/b': top }), true)

@@ -141,10 +141,17 @@ export class World {
         if (files.length > 0) await gate()
         await Object.getPrototypeOf(references)[name].call(references, files)
       }
-    const deps = { state: this.state, store: this.#store, table, home: '/home', asides: '/home', log: silentLog }
+    const deps = {
+      state: this.state,
+      store: this.#store,
+      table,
+      home: '/home',
+      replacedFilesPath: '/home',
+      log: silentLog,
+    }
     const ports = { clock: this.clock, random: this.random, files: this.files.process(gate) }
     const passed = { expiredBeforeMs: (periodMs) => this.clock.nowMs() - this.unprovenMs - periodMs }
-    const options = { path: root, mode: this.mode, id: 'id', only: this.only, lean: this.lean, passed }
+    const options = { path: root, mode: this.mode, writer: 'id', only: this.only, lean: this.lean, passed }
     const disk = await Disk.open({ ...deps, ...ports }, { ...options, ...this.options })
     const loops = disk.workers.map((worker) => new WorkerLoop({ worker, clock: this.clock, log: silentLog }))
     for (const loop of loops) loop.start()

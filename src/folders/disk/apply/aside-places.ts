@@ -26,7 +26,7 @@ export interface AsidePlacesDeps {
   index: FileIndex
   root: Root
   /** Absolute path of the directory for set-aside files in the peer's home directory. */
-  asides: string
+  replacedFilesPath: string
 }
 
 /** A set-aside file as found on disk. */
@@ -58,8 +58,8 @@ export class AsidePlaces {
 
   /** Moves a file to the location for `aside`, and returns that path. Undefined if it is on another file system. */
   async moveFrom(from: string, { path, file }: Aside): Promise<string | undefined> {
-    const { files, asides } = this.#deps
-    if (await files.rename(from, `${asides}/${file}`)) return `${asides}/${file}`
+    const { files, replacedFilesPath } = this.#deps
+    if (await files.rename(from, `${replacedFilesPath}/${file}`)) return `${replacedFilesPath}/${file}`
 
     const place = `${await this.#makeHiddenDirectory(path)}/${file}`
     return (await files.rename(from, place)) ? place : undefined
@@ -75,9 +75,9 @@ export class AsidePlaces {
    * `a/b.txt` becomes `ASIDES/saved/a/b.txt`. Returns the absolute path of that directory.
    */
   async save(path: string, name: string): Promise<string> {
-    const { asides } = this.#deps
+    const { replacedFilesPath } = this.#deps
     const subpath = `${name}/${path}`
-    if (await this.#moveMakingParents(path, asides, subpath)) return `${asides}/${name}`
+    if (await this.#moveMakingParents(path, replacedFilesPath, subpath)) return `${replacedFilesPath}/${name}`
 
     const hidden = await this.#makeHiddenDirectory(path)
     if (await this.#moveMakingParents(path, hidden, subpath)) return `${hidden}/${name}`
@@ -130,9 +130,9 @@ export class AsidePlaces {
 
   /** Undefined if the file does not exist. Throws FOLDER_PAUSED if the folder's disk is unavailable. */
   async find({ path, file }: Aside): Promise<FoundAside | undefined> {
-    const { files, root, asides } = this.#deps
-    const atHome = await files.stat(`${asides}/${file}`)
-    if (atHome) return { place: `${asides}/${file}`, diskStat: atHome }
+    const { files, root, replacedFilesPath } = this.#deps
+    const atHome = await files.stat(`${replacedFilesPath}/${file}`)
+    if (atHome) return { place: `${replacedFilesPath}/${file}`, diskStat: atHome }
 
     await root.require()
 

@@ -1,7 +1,7 @@
 // Verifies that a folder's root directory is the one that was opened, or a copy of it. Otherwise an unmounted disk
 // would look like the deletion of all its files.
 //
-// The index has the last known state of each path, and the root's identity (`opening`): its device and its fingerprint,
+// The index has the last known state of each path, and the root's identity: its device and its fingerprint,
 // which is made of its inode and birth time. A fingerprint is "weak" if the disk has no birth times.
 
 import { dirname, join, sep } from 'node:path'
@@ -62,15 +62,15 @@ export class Root {
       )
     }
 
-    const { opening } = this.#index
-    if (!(await this.isSame('', opening, diskStat)))
+    const { rootIdentity } = this.#index
+    if (!(await this.isSame('', rootIdentity, diskStat)))
       throw new FoldersError(
         'FOLDER_PAUSED',
         `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${syncAdvice.relocateOrRestore}`,
       )
 
-    if (opening?.device !== diskStat.device || opening.fingerprint !== diskStat.fingerprint)
-      await this.#index.write([{ opening: { device: diskStat.device, fingerprint: diskStat.fingerprint } }])
+    if (rootIdentity?.device !== diskStat.device || rootIdentity.fingerprint !== diskStat.fingerprint)
+      await this.#index.write([{ rootIdentity: { device: diskStat.device, fingerprint: diskStat.fingerprint } }])
     return diskStat
   }
 
@@ -102,13 +102,13 @@ export class Root {
 
   /** True if the root was deleted or replaced by an empty directory, while its disk is still mounted. */
   async wasRemoved(): Promise<boolean> {
-    const { opening } = this.#index
+    const { rootIdentity } = this.#index
     const diskStat = await this.#files.stat(this.path)
     if (diskStat && diskStat.kind !== 'folder') return false
-    if (diskStat && (await this.isSame('', opening, diskStat))) return false
+    if (diskStat && (await this.isSame('', rootIdentity, diskStat))) return false
 
     const parentStat = await this.#files.stat(dirname(this.path))
-    const isDiskMounted = parentStat !== undefined && parentStat.device === opening?.device
+    const isDiskMounted = parentStat !== undefined && parentStat.device === rootIdentity?.device
     if (!isDiskMounted) return false
     if (!diskStat) return true
     if (diskStat.device !== parentStat.device) return false

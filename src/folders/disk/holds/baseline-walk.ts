@@ -192,7 +192,7 @@ export class BaselineWalk {
     if (!wasMovedByUser) return false
 
     const isRecent = ended !== undefined && this.#deps.clock.nowMs() - ended.atMs < diskLimits.movedOutMs
-    return isRecent && ended.machine === machineOf({ writer: this.#options.id })
+    return isRecent && ended.machine === machineOf({ writer: this.#options.writer })
   }
 
   /**

@@ -38,7 +38,7 @@ export class Baseline {
     // A directory that cannot be listed gets the full comparison.
     const listing = await files.list(options.path).catch(() => undefined)
     const mark = listing?.names.length === 0 ? pendingMarks.wasEmpty : pendingMarks.hasFiles
-    await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(mark) }])
+    await table.write([{ put: pendingKey(options.writer), value: Uint8Array.of(mark) }])
   }
 
   /** A baseline of a directory that was empty has nothing to compare, and is not shown as pending. */
@@ -50,7 +50,7 @@ export class Baseline {
   /** Runs the comparison if it is pending. It must finish before anything is scanned. */
   async establish({ signal }: Abortable): Promise<void> {
     const { table, index, turns } = this.#deps
-    const { id, shared } = this.#options
+    const { writer, shared } = this.#options
     if (!shared || !this.#pendingMark) return
     if (this.status.isPending) await shared.untilListed({ signal })
 
@@ -59,11 +59,12 @@ export class Baseline {
       await this.#deps.root.require()
 
       const closed = closedIndex(table, shared.folderId)
-      const relocation = relocationOf(table, id)
+      const relocation = relocationOf(table, writer)
 
-      // An index's `opening` describes the root directory that it was made for.
+      // An index's `rootIdentity` describes the root directory that it was made for.
       const hasSameFingerprint =
-        Boolean(closed.opening?.fingerprint) && closed.opening?.fingerprint === index.opening?.fingerprint
+        Boolean(closed.rootIdentity?.fingerprint) &&
+        closed.rootIdentity?.fingerprint === index.rootIdentity?.fingerprint
       const wasMovedByPotluck = relocation?.way === 'copy' || relocation?.way === 'rename'
       const isSameRoot = hasSameFingerprint || wasMovedByPotluck
       await this.#walk.compare('', { shared, closed, isSameRoot, relocation, signal })
@@ -71,19 +72,19 @@ export class Baseline {
       if (closed.hasIgnoreRecords) await index.write([{ hasIgnoreRecords: true }])
 
       // Remove the pending mark and the relocation.
-      await table.write(baselineOver(id))
+      await table.write(baselineOver(writer))
       await closed.clear()
     })
   }
 
   /** Saves the index of a folder that is being closed, for the next time it is opened. */
   async save(): Promise<void> {
-    const { id, shared } = this.#options
-    if (shared) await saveIndex(this.#deps, id, shared.folderId)
-    await this.#deps.table.write(baselineOver(id))
+    const { writer, shared } = this.#options
+    if (shared) await saveIndex(this.#deps, writer, shared.folderId)
+    await this.#deps.table.write(baselineOver(writer))
   }
 
   get #pendingMark(): Uint8Array | undefined {
-    return this.#deps.table.get(pendingKey(this.#options.id))
+    return this.#deps.table.get(pendingKey(this.#options.writer))
   }
 }

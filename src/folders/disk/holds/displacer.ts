@@ -59,7 +59,7 @@ export class Displacer {
     if (this.#options.mode === 'receive' || ruleFileNames.includes(path)) return []
 
     if (diskStat.kind === 'folder') await this.#holdBelow(path)
-    const name = conflictName(nameOf(path), machineOf({ writer: this.#options.id }), clock.nowMs())
+    const name = conflictName(nameOf(path), machineOf({ writer: this.#options.writer }), clock.nowMs())
     const copy = pathIn(parentOf(path), name)
 
     const isMovable = this.#options.mode === 'both' && diskStat.kind !== 'folder' && found.journals.paths.length === 0

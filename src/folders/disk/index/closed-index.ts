@@ -17,7 +17,7 @@ export async function saveIndex(
   diskId: string,
   folderId: string,
 ): Promise<void> {
-  if (table.get(pendingKey(diskId)) || !index.opening) return
+  if (table.get(pendingKey(diskId)) || !index.rootIdentity) return
 
   const closed = closedIndex(table, folderId)
   await closed.clear()
@@ -29,7 +29,7 @@ export async function saveIndex(
   }
 
   if (index.hasIgnoreRecords) await closed.write([{ hasIgnoreRecords: true }])
-  await closed.write([{ opening: index.opening }])
+  await closed.write([{ rootIdentity: index.rootIdentity }])
 }
 
 const anyPath = text('path', Number.POSITIVE_INFINITY)

@@ -28,11 +28,11 @@ import {
   latestStubRows,
   leanRows,
   movingRows,
-  type Opening,
-  openingRows,
   type PendingFollower,
   type RehashProgress,
+  type RootIdentity,
   rehashRows,
+  rootIdentityRows,
   ruleFilesRows,
   rulesRows,
   type SavedRuleFile,
@@ -62,7 +62,7 @@ export type IndexChange =
   | { aside: Aside }
   /** Removes the set-aside file with this name. */
   | { dropped: string }
-  | { opening: Opening }
+  | { rootIdentity: RootIdentity }
   | { moving: DirectoryMove | undefined }
   | { rules: string }
   | { hasIgnoreRecords: true }
@@ -276,9 +276,9 @@ export class FileIndex {
   }
 
   /** The last recorded identity of the root directory. Undefined if the folder has not been opened. */
-  get opening(): Opening | undefined {
+  get rootIdentity(): RootIdentity | undefined {
     const value = this.#table.get(`${this.#prefix}opening`)
-    return value && openingRows.decode(value)
+    return value && rootIdentityRows.decode(value)
   }
 
   /** The hash of the ignore rules under which the whole disk was last processed; empty if there were none. */
@@ -448,7 +448,8 @@ function operationsOf(keys: RowKeys, change: IndexChange): TableOperation[] {
   }
 
   // Rows that exist once for the whole folder.
-  if ('opening' in change) return [{ put: keys.at('opening'), value: openingRows.encode(change.opening) }]
+  if ('rootIdentity' in change)
+    return [{ put: keys.at('opening'), value: rootIdentityRows.encode(change.rootIdentity) }]
   if ('rules' in change) return [{ put: keys.at('rules'), value: rulesRows.encode(change) }]
   if ('hasIgnoreRecords' in change) return putOrDelete(keys, 'marks/ignore-records', Uint8Array.of(1))
   if ('selection' in change) return putOrDelete(keys, 'selection', selectionRows.encode(change.selection))

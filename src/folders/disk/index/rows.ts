@@ -133,8 +133,8 @@ export const directoryTimesRows = codecOf(list('list of directories', directoryT
 
 /** The last recorded identity of the folder's root directory. */
 const rootIdentity = row('row', { device: numberAsText, fingerprint })
-export type Opening = TypeOf<typeof rootIdentity>
-export const openingRows = codecOf(rootIdentity)
+export type RootIdentity = TypeOf<typeof rootIdentity>
+export const rootIdentityRows = codecOf(rootIdentity)
 
 /** The hash of the ignore rules under which the whole disk was last processed. */
 export const rulesRows = codecOf(row('row', { rules: text('rules', unlimited) }))

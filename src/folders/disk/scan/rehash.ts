@@ -70,7 +70,7 @@ export class Rehash {
     if (this.#unsavedDoneAtMs === undefined) return
 
     // The position of the pass stays as it is. This write only adds the end of the last pass.
-    const hasIndex = Boolean(index.opening)
+    const hasIndex = Boolean(index.rootIdentity)
     if (hasIndex) await this.#saveProgress(index.rehash.after)
   }
 

@@ -23,7 +23,7 @@ import { Selection, type Subpaths } from './selection.ts'
 export async function recordSelection(index: FileIndex, only: Subpaths): Promise<void> {
   const stored = index.selection
   const selected = new Selection(only)
-  const wasOpenedBefore = index.opening !== undefined
+  const wasOpenedBefore = index.rootIdentity !== undefined
   const trackedSoFar = new Selection(wasOpenedBefore ? stored.tracked : only)
 
   // Complete a `#finish` that was interrupted.

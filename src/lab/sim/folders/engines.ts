@@ -123,7 +123,7 @@ export class Engines {
     const disk = await user.open(
       { state, store, table: ports.table('folders') },
       {
-        id: writer,
+        writer,
         path: user.root,
         mode: 'both',
         shared: new StateLookup(state, 'folder', { isComplete: true }),

@@ -222,7 +222,10 @@ export class UserDisk {
       return files.rename(from, to)
     }
 
-    return await Disk.open({ ...deps, files: { ...files, rename }, home, asides: home, clock, random, log }, options)
+    return await Disk.open(
+      { ...deps, files: { ...files, rename }, home, replacedFilesPath: home, clock, random, log },
+      options,
+    )
   }
 
   /**
