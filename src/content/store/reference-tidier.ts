@@ -4,7 +4,6 @@ import type { Clock } from '../../base/clock.ts'
 import type { Catalog } from './catalog.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import { type FileLocations, type FileRow, fileIdOf } from './locations.ts'
-import type { StoreReferences } from './references.ts'
 import type { UserFiles } from './user-files.ts'
 
 /** The `missingSinceMs` of a file that was there at the last check. */
@@ -14,7 +13,11 @@ interface TidierDeps {
   catalog: Catalog
   userFiles: UserFiles
   clock: Clock
-  references: Pick<StoreReferences, 'hasFile' | 'removeOutdated' | 'forget'>
+  references: {
+    hasFile(path: string): boolean
+    removeOutdated(paths: Iterable<string>, options: Abortable): Promise<void>
+    forget(paths: Iterable<string>): Promise<void>
+  }
 }
 
 export class ReferenceTidier {

@@ -15,7 +15,7 @@ import type { Rights } from '../../core/rights.ts'
 import { type ClaimEntry, decodeEntry, type Entry, idOf, isGenuine, signNotice } from './claim.ts'
 import { MembersError } from './errors.ts'
 import { changesView, claimsOf, digestOf, type EntryMap, isNews, merge, viewOf } from './merge.ts'
-import { OwnClaims } from './own-claims.ts'
+import { type ClaimFields, OwnClaims } from './own-claims.ts'
 import { EntrySaver, entryPrefix } from './stored-entries.ts'
 
 /** What the ledger says about members. Once roles are in use, it overrides the member list. */
@@ -31,9 +31,6 @@ export interface MemberListDeps {
   clock: Clock
   log: Log
 }
-
-/** The fields of its claim that a member may change. */
-export type ClaimFields = Pick<Claim, 'state' | 'zone' | 'capacity' | 'addresses' | 'presence'>
 
 /**
  * A listener for new entries. `by` is the peer with which they were exchanged directly; undefined for local and

@@ -4,17 +4,28 @@
 // A peer *refutes* what is said about it by signing a new claim, for example when others suspect it of being down.
 // After a lost disk, the cluster may have a claim that the peer does not remember. The peer then *outbids* that claim:
 // its incarnation jumps far ahead, past any others that it may have forgotten.
-import { sleep } from '../../base/clock.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
 import { Turns } from '../../base/turns.ts'
 import type { Claim } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Signer, Table } from '../../core/ports.ts'
 import { type Entry, signClaim } from './claim.ts'
 import { Duplicates, outbidBy } from './duplicates.ts'
 import { MembersError } from './errors.ts'
 import { memberTimes } from './limits.ts'
-import type { ClaimFields, MemberListDeps } from './member-list.ts'
 import { sentenceOfTrouble, usedTwice } from './problems.ts'
 import { entryPrefix } from './stored-entries.ts'
+
+/** The fields of its claim that a member may change. */
+export type ClaimFields = Pick<Claim, 'state' | 'zone' | 'capacity' | 'addresses' | 'presence'>
+
+interface OwnClaimsDeps {
+  signer: Signer
+  table: Table
+  clock: Clock
+  log: Log
+}
 
 /** What `OwnClaims` needs from the member list. */
 interface List {
@@ -29,7 +40,7 @@ interface List {
 }
 
 export class OwnClaims {
-  readonly #deps: MemberListDeps
+  readonly #deps: OwnClaimsDeps
   readonly #list: List
   #fields: ClaimFields
   /** Serializes the claims, so that each gets a new incarnation. */
@@ -39,7 +50,7 @@ export class OwnClaims {
   /** The incarnation to which the last outbid has jumped. */
   #outbidIncarnation = 0
 
-  constructor(deps: MemberListDeps, fields: ClaimFields, list: List) {
+  constructor(deps: OwnClaimsDeps, fields: ClaimFields, list: List) {
     this.#deps = deps
     this.#fields = fields
     this.#list = list

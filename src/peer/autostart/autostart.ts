@@ -17,10 +17,10 @@ import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import { isTaken } from '../home/lock.ts'
 import type { Operations } from '../operations/in-flight.ts'
+import { isSystemWide, ServiceFinder, type ServiceWithOwner } from './find-installed.ts'
 import { type HostSystem, hostSystem } from './host-system.ts'
 import { asOwner, type Owner } from './owners.ts'
 import { choosePriority, prepareHome } from './prepare-home.ts'
-import { isSystemWide, ServiceFinder, type ServiceWithOwner } from './service-finder.ts'
 import type { Service } from './system-services.ts'
 
 interface AutostartDeps {

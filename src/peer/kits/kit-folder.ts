@@ -4,7 +4,8 @@ import * as commands from '../../advice/commands.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { lockedText as missingKeyText } from '../../folders/private/recovery-download.ts'
 import { RecoveredRecords } from '../../folders/private/recovery-records.ts'
-import type { Answer, Holding, Survey } from './survey.ts'
+import type { Survey } from './survey.ts'
+import type { Answer, Holding } from './survey-answer.ts'
 
 export interface KitFolder {
   id: string

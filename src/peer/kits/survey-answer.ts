@@ -3,6 +3,8 @@
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Signer } from '../../core/ports.ts'
 import { FoldersError, invalid } from '../../folders/errors.ts'
 import type { KitKey } from '../../folders/private/kit-key.ts'
 import type { NextFrame, RecoveryFrame } from '../../folders/private/recovery-stream.ts'
@@ -11,8 +13,17 @@ import { kitIdOf } from '../../network/rights/kits.ts'
 import { ledgerLimits } from '../../network/rights/limits.ts'
 import { Graph } from '../../network/rights/resolve.ts'
 import type { Kit, State } from '../../network/rights/state.ts'
-import { decodeStatement, isSigned } from '../../network/rights/statement.ts'
-import type { Answer, Holding, Visiting } from './survey.ts'
+import { decodeStatement, isSigned, type Statement } from '../../network/rights/statement.ts'
+
+/** What one holder says about one folder. `frames`: its records and heads. */
+export type Holding = Extract<RecoveryFrame, { kind: 'holding' }> & { frames: RecoveryFrame[] }
+
+export interface Answer {
+  address: string
+  peer: PeerId
+  statements: Statement[]
+  folders: Map<string, Holding>
+}
 
 export class RevokedError extends FoldersError {
   constructor() {
@@ -32,7 +43,7 @@ export function kitIn({ kits }: State, { id }: KitKey): Kit | undefined {
 export async function readAnswer(
   next: NextFrame,
   holder: Pick<Answer, 'address' | 'peer'>,
-  { signer }: Visiting,
+  { signer }: { signer: Pick<Signer, 'verify'> },
   key: KitKey,
 ): Promise<Answer> {
   const graph = new Graph()

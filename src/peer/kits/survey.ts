@@ -11,13 +11,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Signer } from '../../core/ports.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { KitKey } from '../../folders/private/kit-key.ts'
-import {
-  framesOf,
-  kitRequests,
-  kitService,
-  type NextFrame,
-  type RecoveryFrame,
-} from '../../folders/private/recovery-stream.ts'
+import { framesOf, kitRequests, kitService, type NextFrame } from '../../folders/private/recovery-stream.ts'
 import { NetError } from '../../network/p2p/errors.ts'
 import { KeyRing } from '../../network/rights/keys.ts'
 import { Graph } from '../../network/rights/resolve.ts'
@@ -25,7 +19,7 @@ import type { Kit, State } from '../../network/rights/state.ts'
 import type { Statement } from '../../network/rights/statement.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Visitor } from '../node/recovery.ts'
-import { foreignText, kitIn, RevokedError, readAnswer } from './survey-answer.ts'
+import { type Answer, foreignText, kitIn, RevokedError, readAnswer } from './survey-answer.ts'
 
 export interface Visiting extends Abortable {
   /** The kit's ID. */
@@ -37,16 +31,6 @@ export interface Visiting extends Abortable {
   isLockedOnly?: boolean
   /** Asks the holders to check that the blocks exist on their disks. */
   isDrill?: boolean | undefined
-}
-
-/** What one holder says about one folder. `frames`: its records and heads. */
-export type Holding = Extract<RecoveryFrame, { kind: 'holding' }> & { frames: RecoveryFrame[] }
-
-export interface Answer {
-  address: string
-  peer: PeerId
-  statements: Statement[]
-  folders: Map<string, Holding>
 }
 
 export interface Survey {

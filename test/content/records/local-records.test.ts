@@ -1,3 +1,4 @@
+// Deleting a record from this machine's table while no peer runs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deleteLocalRecords } from '../../../src/content/records/local-records.ts'

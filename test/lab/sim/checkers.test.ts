@@ -5,6 +5,8 @@ import type { Finding } from '../../../src/lab/sim/history.ts'
 import { Judged } from '../../../src/lab/sim/judged.ts'
 import * as records from '../../../src/lab/sim/records/checkers.ts'
 import { type Begun, type Ended, RecordHistory } from '../../../src/lab/sim/records/history.ts'
+import { Past } from '../../../src/lab/sim/records/past.ts'
+import * as reads from '../../../src/lab/sim/records/read-checkers.ts'
 
 const findingsOf =
   (check) =>
@@ -13,7 +15,9 @@ const findingsOf =
     check(judged, ...given)
     return judged.findings
   }
-const checkers = Object.fromEntries(Object.entries(records).map(([name, check]) => [name, findingsOf(check)]))
+const checkers = Object.fromEntries(
+  Object.entries({ ...records, ...reads }).map(([name, check]) => [name, findingsOf(check)]),
+)
 
 function past(...steps: [Partial<Begun>, Partial<Ended>?][]) {
   let now = 0
@@ -23,7 +27,7 @@ function past(...steps: [Partial<Begun>, Partial<Ended>?][]) {
     const operation = history.begin({ peer: 'p1', key: 'k', strict: false, kind, ...begun })
     history.end(operation, { outcome: 'done', ...ended })
   }
-  return new records.Past(history)
+  return new Past(history)
 }
 
 const replica = (peer: string, values: string[], { key = 'k', removed = false } = {}) => ({
@@ -67,7 +71,7 @@ test('an abandoned write replaces the values that exist when its peer finally ap
     history.end(begin('b', false), { outcome: 'done' })
     history.end(slow, { outcome: 'done', left })
     assert.equal(slow.outcome, 'unknown')
-    return checkers.lostWrites(new records.Past(history), { replicas: [replica('p1', ['a'])], wiped })
+    return checkers.lostWrites(new Past(history), { replicas: [replica('p1', ['a'])], wiped })
   }
   finds(lost('a'))
   finds(lost('a', 'b'), /b of k was acknowledged/)

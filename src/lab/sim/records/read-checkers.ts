@@ -1,7 +1,6 @@
 // Checks what strict (linearizable) operations and quorum reads have returned. Each checker calls `judge` once for each
 // case: with a sentence if the guarantee is violated, else with a falsy value.
 import type { Judged } from '../judged.ts'
-import type { Ending } from './checkers.ts'
 import type { Operation, WriteName } from './history.ts'
 import { isWiped, type Past } from './past.ts'
 
@@ -69,7 +68,7 @@ function writesObservedBy({ write, values }: Operation): readonly WriteName[] {
 }
 
 /** A quorum read never reports a key as absent after a quorum of its owners has acknowledged it. */
-export function falseAbsences(judged: Judged, past: Past, { wiped }: Ending): void {
+export function falseAbsences(judged: Judged, past: Past, { wiped }: { wiped: ReadonlySet<string> }): void {
   const judge = judged.checker('a quorum read never denies an acknowledged key')
   for (const { id, kind, key, outcome, values, startMs, endMs } of past.operations) {
     if (kind !== 'quorum get' || outcome !== 'done' || mayBeRemoved(past, key, endMs)) continue
