@@ -13,7 +13,7 @@ export type Rule = string
 const syncthingMark = '\0'
 
 /** In the result of `rulesText`, this separates potluck's own rules from Syncthing's. */
-const syncthingSeparator = '\0'
+export const syncthingSeparator = '\0'
 
 /** For each file in `text`, the rules that name a directory and are not negated with `!`. */
 export function rulesWithDirectory(text: string): Rule[][] {

@@ -1,15 +1,14 @@
 // Paths that stay ignored although the user has moved their directory away from a rule such as `/project/secret`.
 // Sharing them could not be undone, and the rule is usually updated only after the move. Synchronized directories and
 // mounts both use this list.
+
 import { Turns } from '../../base/turns.ts'
 import { flag, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import { decoded } from '../registry/definitions.ts'
+import { syncthingSeparator } from './directory-rules.ts'
 import { type Ignores, ignoring, isNeverShared } from './left-out.ts'
 import { matcherOf } from './patterns.ts'
-
-/** In the text of the rules, this separates potluck's own rules from Syncthing's, which follow it. */
-const syncthingSeparator = '\0'
 
 const unlimited = Number.POSITIVE_INFINITY
 const movedPath = row('ignored path', {

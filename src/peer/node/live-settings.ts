@@ -20,11 +20,9 @@ import { withDiskDefaults } from '../home/config-disks.ts'
 import { clusterTables } from '../home/tables.ts'
 import { zoneWarning } from '../home/zone-warnings.ts'
 import { HubList, isAddressOf } from './hub-list.ts'
+import { idSuffixMin } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
 import { requireMayBeOpen } from './open-network.ts'
-
-/** A shorter suffix of a peer ID could match by chance. */
-const idSuffixMin = 6
 
 /** The settings whose values are network addresses. */
 const addressSettings = /^(public\.)?(listen|announce|bootstrap)$/

@@ -10,7 +10,7 @@ import type { Components } from './assemble.ts'
 import type { MachineNames } from './machines.ts'
 
 /** A shorter suffix of a peer ID could match by chance. */
-const idSuffixMin = 6
+export const idSuffixMin = 6
 
 /** Throws NO_MEMBER unless this machine is a member of a cluster. */
 export function requireMember<T extends Pick<Components, 'members'>>(components: T): T {
