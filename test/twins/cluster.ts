@@ -214,13 +214,12 @@ export async function meet(a, b) {
   await eventually('two machines have met', async () => (await sees(a, b)) && (await sees(b, a)))
 }
 
+/** Waits until `count` members answer, and all others have left or are declared dead. */
 export function sees(machine, count) {
   return eventually(`${count} members are here`, async () => {
     const members = await Array.fromAsync(machine.peer.members())
-    return (
-      members.filter(({ liveness, used }) => liveness === 'alive' && used !== null).length === count &&
-      members.every(({ liveness }) => liveness !== 'suspect')
-    )
+    const present = members.filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
+    return present.length === count && present.every(({ used }) => used !== null)
   })
 }
 
