@@ -2,8 +2,8 @@
 // already in lower case.
 import { type Day, dayAfter, months, startOf, weekdays } from './day.ts'
 
-/** Whether a date such as `friday` means the last one or the next. */
-type Direction = 'past' | 'future'
+/** Whether `2h` and `friday` count backwards or forwards. */
+export type Direction = 'past' | 'future'
 
 /** The days that a date can mean, including ones that do not exist. */
 export function dayReadings(date: string, direction: Direction, nowMs: number): Day[] {

@@ -3,13 +3,10 @@
 // without a time zone are local.
 import { CoreError } from '../block.ts'
 import { lastDateMs, parseTime } from '../units.ts'
-import { dayReadings } from './date.ts'
+import { type Direction, dayReadings } from './date.ts'
 import { type Day, dayAfter, describeDay, endOf, exists, isoDay, startOf } from './day.ts'
 import { normalizeValue, quoted } from './text.ts'
 import { atTime, splitOffTime, type TimeOfDay } from './time-of-day.ts'
-
-/** Whether `2h` and `friday` count backwards or forwards. */
-export type Direction = 'past' | 'future'
 
 /**
  * Returns milliseconds since 1970. A day without a time means the day's start if `direction` is `past`, and its end

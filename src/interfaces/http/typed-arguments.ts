@@ -1,6 +1,7 @@
 // Lets a request give durations, times and sizes as text, as on the command line: `"keepMs": "90 days"`.
 import type { Schema } from '../../api/schema.ts'
-import { type Direction, parseMoment } from '../../core/input/moment.ts'
+import type { Direction } from '../../core/input/date.ts'
+import { parseMoment } from '../../core/input/moment.ts'
 import { normalizeValue } from '../../core/input/text.ts'
 import { durationWarning } from '../../core/input/warnings.ts'
 import { parseSize, parseTime } from '../../core/units.ts'

@@ -21,9 +21,9 @@ import type { Membership, Network } from '../../../core/ports.ts'
 import { count, map, maybe, message } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
-import { NetError } from '../errors.ts'
 import { rotationLimits } from './limits.ts'
 import { decodeRotation } from './rotation-message.ts'
+import { refused } from './rotation-offers.ts'
 import { peers, secretShape, withoutNulls } from './secret-shapes.ts'
 import { keysOf, type Secrets } from './secrets.ts'
 
@@ -219,8 +219,4 @@ export class HubRenewal extends WakeableWorker implements Disposable {
 
     await withDeadline(this.#deps.clock, times.askMs, `sending the new key to the hub ${hub}`, send, options)
   }
-}
-
-function refused(sentence: string): NetError {
-  return new NetError('ROTATION_REFUSED', sentence)
 }
