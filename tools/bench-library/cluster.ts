@@ -1,8 +1,8 @@
 // Three members on loopback, each a process, and what they use together. Linux only.
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Role } from '../../src/lab/bench/role.ts'
+import { loopbackBytes } from '../bench-tables.ts'
 import { copies } from './dags.ts'
 import type { Answer, Command } from './member.ts'
 
@@ -84,9 +84,7 @@ export class Cluster implements Disposable {
 
   async #usage(): Promise<Usage> {
     const answers = await this.#askAll({ do: 'nothing' })
-    const sentBytes = Number(/lo:\s*(\d+)/.exec(readFileSync('/proc/net/dev', 'utf8'))?.[1])
-
-    return { cpuMs: answers.reduce((sum, { totalCpuMs }) => sum + totalCpuMs, 0), sentBytes }
+    return { cpuMs: answers.reduce((sum, { totalCpuMs }) => sum + totalCpuMs, 0), sentBytes: loopbackBytes() }
   }
 
   /** Returns the usage up to the start of the quiet. */

@@ -2,15 +2,12 @@
 // docs/reference/performance.md. Run it after `npm run build`:
 //   npm run bench:library -- [helia] [records] [roots] [--records 0,2000,20000] [--chain 100,3000] [--tree 100,5000]
 import { execFileSync } from 'node:child_process'
-import { mkdtempDisposable } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { machine, median } from '../../src/lab/bench/report.ts'
+import { median } from '../../src/lab/bench/report.ts'
+import { type Column, printTables, sizesOf } from '../bench-tables.ts'
 import { Cluster, startMember } from './cluster.ts'
 import { installHelia, requireBuild } from './programs.ts'
-
-type Column = Record<string, number | undefined>
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -29,22 +26,6 @@ const inFlight = 64
 const interrupted = new AbortController()
 process.once('SIGINT', () => interrupted.abort())
 const signal = AbortSignal.any([interrupted.signal, AbortSignal.timeout(6 * 3_600_000)])
-
-function sizesOf(option: keyof typeof values): number[] {
-  const sizes = values[option].split(',').map(Number)
-  if (!sizes.every((size) => Number.isSafeInteger(size) && size >= 0))
-    throw new Error(`--${option} takes whole numbers`)
-
-  return sizes.sort((a, b) => a - b)
-}
-
-function printTable(columns: Map<string, Column>): void {
-  const rows = new Set(columns.values().flatMap((column) => Object.keys(column)))
-  const cell = (value: number | undefined): string => value?.toLocaleString('en', { maximumSignificantDigits: 3 }) ?? ''
-
-  console.log(`\n| | ${[...columns.keys()].join(' | ')} |\n|---|${'---|'.repeat(columns.size)}`)
-  for (const row of rows) console.log(`| ${row} | ${[...columns.values()].map((one) => cell(one[row])).join(' | ')} |`)
-}
 
 async function ratesOf(program: 'potluck' | 'Helia', home: string): Promise<Column> {
   using member = startMember(signal)
@@ -108,7 +89,7 @@ async function growTo(cluster: Cluster, from: number, to: number): Promise<Colum
 }
 
 async function manyRecords(directory: string): Promise<Map<string, Column>> {
-  const sizes = sizesOf('records')
+  const sizes = sizesOf('records', values.records)
   using cluster = new Cluster(directory, signal)
   await cluster.form()
 
@@ -119,7 +100,8 @@ async function manyRecords(directory: string): Promise<Map<string, Column>> {
 }
 
 async function newRoots(directory: string): Promise<Map<string, Column>> {
-  const dags = (['chain', 'tree'] as const).flatMap((shape) => sizesOf(shape).map((size) => ({ shape, size })))
+  const shapes = ['chain', 'tree'] as const
+  const dags = shapes.flatMap((shape) => sizesOf(shape, values[shape]).map((size) => ({ shape, size })))
   using cluster = new Cluster(directory, signal)
   await cluster.form()
 
@@ -141,21 +123,5 @@ async function newRoots(directory: string): Promise<Map<string, Column>> {
   return columns
 }
 
-const tables = new Map([
-  ['helia', besideHelia],
-  ['records', manyRecords],
-  ['roots', newRoots],
-])
-
-const unknown = positionals.find((name) => !tables.has(name))
-if (unknown !== undefined)
-  throw new Error(`there is no table '${unknown}': choose from ${[...tables.keys()].join(', ')}`)
 requireBuild()
-console.log(machine())
-
-for (const [name, measure] of tables) {
-  if (positionals.length > 0 && !positionals.includes(name)) continue
-
-  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-bench-'))
-  printTable(await measure(directory.path))
-}
+await printTables({ helia: besideHelia, records: manyRecords, roots: newRoots }, positionals)

@@ -9,6 +9,7 @@ import { freePort, Program, run, until } from './others/program.ts'
 import { benchRegion, type S3Endpoint } from './s3-client.ts'
 
 export const benchBucket = 'bench'
+export const copies = 3
 const nodeNames = ['a', 'b', 'c']
 
 /** A running cluster of S3 servers. Its processes end with the scope that it was started in. */
@@ -28,7 +29,7 @@ export async function startPotluckPeer(scope: Scope, home: string): Promise<S3Cl
 export async function startPeer(scope: Scope, home: string, ...flags: string[]): Promise<Program> {
   const local = ['--listen', '/ip4/127.0.0.1/tcp/0', '--gateway', '127.0.0.1:0', '--no-mdns', '--no-upnp']
   const api = `127.0.0.1:${await freePort()}`
-  const args = [launcher, '--home', home, 'start', ...local, '--api', api, '--copies', '3', ...flags]
+  const args = [launcher, '--home', home, 'start', ...local, '--api', api, '--copies', String(copies), ...flags]
   const program = scope.use(new Program(process.execPath, [...heapFlags, ...args]))
 
   await program.until('potluck listens', () => fetch(`http://${api}/health`).then(({ ok }) => ok), 600_000)
@@ -57,9 +58,19 @@ export async function startPotluck(scope: Scope, directory: string): Promise<S3C
   return cluster
 }
 
-export async function startGarage(scope: Scope, directory: string, command: string): Promise<S3Cluster> {
+export function startGarage(scope: Scope, directory: string, command: string): Promise<S3Cluster> {
+  return startGarageNodes(scope, directory, command, nodeNames)
+}
+
+/** Starts a node for each name, in three zones with three copies. `addresses` has the S3 address of every node. */
+export async function startGarageNodes(
+  scope: Scope,
+  directory: string,
+  command: string,
+  names: string[],
+): Promise<S3Cluster & { addresses: string[] }> {
   const rpcSecret = randomBytes(32).toString('hex')
-  const nodes = await Promise.all(nodeNames.map((name) => configureGarage(join(directory, name), rpcSecret)))
+  const nodes = await Promise.all(names.map((name) => configureGarage(join(directory, name), rpcSecret)))
   const programs = nodes.map(({ config }) => scope.use(new Program(command, ['-c', config, 'server'])))
 
   const garage = async (config: string, ...args: string[]): Promise<string> =>
@@ -70,7 +81,9 @@ export async function startGarage(scope: Scope, directory: string, command: stri
   for (const [index, { config }] of nodes.entries()) {
     const node = await garage(config, 'node', 'id', '--quiet')
     if (config !== firstConfig) await garage(firstConfig, 'node', 'connect', node)
-    await garage(firstConfig, 'layout', 'assign', '--zone', `zone${index}`, '--capacity', '100G', node.split('@')[0]!)
+
+    const zone = `zone${index % copies}`
+    await garage(firstConfig, 'layout', 'assign', '--zone', zone, '--capacity', '100G', node.split('@')[0]!)
   }
   await garage(firstConfig, 'layout', 'apply', '--version', '1')
 
@@ -80,7 +93,7 @@ export async function startGarage(scope: Scope, directory: string, command: stri
   await garage(firstConfig, 'key', 'import', '--yes', id, secret)
   await garage(firstConfig, 'bucket', 'allow', '--read', '--write', benchBucket, '--key', id)
 
-  return { endpoint: { address, id, secret }, programs }
+  return { endpoint: { address, id, secret }, programs, addresses: nodes.map((node) => node.address) }
 }
 
 /** Writes one Garage node's configuration. Compression is off, since it would only waste time on random data. */
@@ -90,7 +103,7 @@ async function configureGarage(directory: string, rpcSecret: string): Promise<{ 
   const settings = {
     metadata_dir: join(directory, 'meta'),
     data_dir: join(directory, 'data'),
-    replication_factor: nodeNames.length,
+    replication_factor: copies,
     metadata_fsync: true,
     data_fsync: true,
     compression_level: 'none',
