@@ -111,6 +111,7 @@ test('a folder with at least two copies keeps one on an always-on machine at hom
 
 test('if only sleepers open a folder, any machine at home that is awake serves it', () => {
   assert.equal(serverOf({ a: 'opens sleeps', x: 'away', b: '' }), 'b')
+  assert.equal(serverOf({ a: 'opens sleeps', c: 'opens', b: '' }), undefined)
   assert.equal(serverOf({ a: '', b: '' }), undefined)
 })
 
