@@ -67,9 +67,9 @@ test('the README, guides and concepts stay short', () => {
   assert.ok(pagesIn(/^docs\/(tutorial|guides|concepts)/).flatMap(([, text]) => text.split(/\s+/)).length < 12_000)
 })
 
-test('the manual has at most 65,000 words', () => {
-  const words = pagesIn(/^docs\//).flatMap(([, text]) => text.trim().split(/\s+/))
-  assert.ok(words.length <= 65_000, `the manual has ${words.length} words`)
+test('the pages for users have at most 60,000 words', () => {
+  const words = pagesIn(/^docs\/(?!internals\/|glossary\.md)/).flatMap(([, text]) => text.trim().split(/\s+/))
+  assert.ok(words.length <= 60_000, `the pages for users have ${words.length} words`)
 })
 
 test("users' pages name no commits and no source files", () => {

@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 import { until } from './until.ts'
 
 /** The commits of all supported releases, oldest first. */
-export const releases = ['8c92cc0', 'e252ece', '1de55c6', '4f50e2f', '4c305bd4', '52f74ba6']
+export const releases = ['8c92cc0', 'e252ece', '1de55c6', '4f50e2f', '4c305bd4', '52f74ba6', '2ed8f065']
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
