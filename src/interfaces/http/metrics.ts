@@ -169,7 +169,12 @@ export function metricsText(metrics: readonly Metric[]): string {
 
     const type = name.endsWith('_total') ? 'counter' : 'gauge'
     lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`)
-    for (const [value, labels = {}] of knownSamples) lines.push(`${name}${labelsText(labels)} ${Number(value)}`)
+
+    // Prometheus keeps only one of several lines with the same labels, so they are added up.
+    for (const [labels, same] of Map.groupBy(knownSamples, ([, labels = {}]) => labelsText(labels))) {
+      const total = same.reduce((sum, [value]) => sum + Number(value), 0)
+      lines.push(`${name}${labels} ${total}`)
+    }
   }
 
   return `${lines.join('\n')}\n`

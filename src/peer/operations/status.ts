@@ -123,8 +123,11 @@ function networkOf({ host }: Online, connected: readonly { relayed: boolean }[])
 }
 
 export function workerStatuses({ loops, components }: Online) {
-  const vaultLoops = components.vault()?.loops ?? []
-  return [...loops, ...vaultLoops].map((loop) => loop.status())
+  // The vault runs the same workers a second time. A name becomes a label in the metrics, so it must be unique.
+  const ofVault = (components.vault()?.loops ?? []).map((loop) => loop.status())
+  const renamed = ofVault.map((status) => ({ ...status, name: `${status.name} (private folders)` }))
+
+  return [...loops.map((loop) => loop.status()), ...renamed]
 }
 
 /** The connected peers, with the address and kind of each connection. */

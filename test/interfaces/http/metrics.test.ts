@@ -29,3 +29,12 @@ test('every metric is documented, and alerts and dashboard use only existing one
   const known = new Set(metrics.map(({ name }) => name))
   for (const [name] of `${alerts}${dashboard}`.matchAll(/\bpotluck_\w+/g)) assert.ok(known.has(name), name)
 })
+
+test('workers of the same name make one series, which has the failures of both', () => {
+  const twice = metricsOf({ ...status, workers: [...workers, ...workers] }, { cpuSeconds: 1, memoryBytes: 1 })
+  const lines = metricsText(twice).split('\n')
+  assert.deepEqual(
+    lines.filter((line) => line.startsWith('potluck_worker_errors_total')),
+    ['potluck_worker_errors_total{worker="scrub \\"all\\""} 6'],
+  )
+})
