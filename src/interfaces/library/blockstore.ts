@@ -41,6 +41,7 @@ export class Blocks {
 
   has(cid: CID, options: Options): Promise<boolean> {
     return this.#run(cid, options, async (signal) => {
+      await this.#deps.needOnline().components.exchange.lastSupplier.cached(cid, { signal })
       await this.#deps.unpinned.finishDeleting(cid, signal)
       return !(await this.#deps.store.isWithdrawn(cid)) && this.#deps.readable.has(cid)
     })
@@ -78,8 +79,9 @@ export class Blocks {
   }
 
   delete(cid: CID, options: Options): Promise<void> {
-    return this.#run(cid, options, async () => {
+    return this.#run(cid, options, async (signal) => {
       const { store, environment, needOnline } = this.#deps
+      await needOnline().components.exchange.lastSupplier.cached(cid, { signal })
       if (!store.has(cid) && !store.loose.keeps(cid.multihash.bytes)) return
 
       await environment.withReserve(() => store.loose.delete(cid))

@@ -29,6 +29,8 @@ export class LastSupplier implements AsyncDisposable {
   readonly #uncached = new Map<string, Block>()
   #uncachedBytes = 0
   #caching: Promise<void> | undefined
+  /** The commit that `#caching` is waiting for. */
+  #commit: Promise<void> | undefined
   #isClosed = false
 
   constructor(deps: LastSupplierDeps) {
@@ -88,6 +90,12 @@ export class LastSupplier implements AsyncDisposable {
     return block
   }
 
+  /** Resolves once the store knows a block that `get` has returned. Call it before concluding that a block is absent. */
+  async cached(cid: CID, { signal }: Abortable): Promise<void> {
+    const key = keyOfBlock(cid)
+    while (this.#commit && this.#uncached.has(key)) await abortable(this.#commit, signal)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     this.#stream?.end()
@@ -98,7 +106,8 @@ export class LastSupplier implements AsyncDisposable {
     while (this.#uncached.size > 0) {
       const blocks = new Map(this.#uncached)
       // A failure is harmless: the next read fetches the block again.
-      await this.#cache(blocks.values()).catch(logged(this.#deps.log, 'cache fetched blocks'))
+      this.#commit = this.#cache(blocks.values()).catch(logged(this.#deps.log, 'cache fetched blocks'))
+      await this.#commit
       for (const [key, { bytes }] of blocks) {
         this.#uncached.delete(key)
         this.#uncachedBytes -= bytes.byteLength

@@ -216,6 +216,8 @@ export class Reading {
         `'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
       )
 
+    if (offline) await this.#online()?.components.exchange.lastSupplier.cached(root, { signal })
+
     const store = space?.store.readable ?? this.#store
     const isPassing = cacheOnlyReads.has(reason)
     const lease = store.lease(`${reason} ${ref}`, { isCache: isPassing })

@@ -146,3 +146,16 @@ test('has, get and getAll agree about a deleted block while a write is running, 
   }
   assert.equal(listed, 1)
 })
+
+test('a block that get has just fetched is here, also in a long series of reads', async () => {
+  await using source = await temporary()
+  await using reader = await invited(source)
+  const blocks = Array.from({ length: 40 }, (_, at) => rawBlock(`block ${at}`))
+  await Array.fromAsync(source.blockstore.putMany(blocks))
+
+  for (const [at, { cid, bytes }] of blocks.entries()) {
+    await buffer(reader.blockstore.get(cid))
+    if (at % 2 === 0) assert.equal(await reader.blockstore.has(cid), true)
+    else assert.deepEqual(await buffer(reader.cat(`${cid}`, { offline: true })), Buffer.from(bytes))
+  }
+})
