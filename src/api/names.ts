@@ -17,6 +17,7 @@ const name = object({
   acks: count('number of replies or durable writes counted'),
   wanted: count('number of replies or durable writes wanted'),
   stale: optional(flag('fewer than a quorum of owners replied, so a newer value may exist')),
+  note: optional(text('after a write: a warning that no pin is known to keep the content that the value refers to')),
   olderMembers: optional(
     list(
       text(),

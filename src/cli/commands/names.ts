@@ -161,6 +161,7 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
 
       await output.result(info, line(info))
       warn(output, info)
+      if (info.note) output.say(`warning: ${info.note}`)
     },
   })
 

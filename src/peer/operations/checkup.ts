@@ -11,6 +11,7 @@ import type { Monitor } from '../health/problems/monitor.ts'
 import { passedCheck } from '../health/safety.ts'
 import { mountLine } from '../mounts/text.ts'
 import type { Online } from '../node/online.ts'
+import { nameChecks } from './name-keeping.ts'
 import { type OwnFacts, workerStatuses } from './status.ts'
 
 export async function* checkup(
@@ -49,8 +50,10 @@ export async function* checkup(
   const rendezvous = rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline })
   if (rendezvous) yield rendezvous
 
-  const { members } = online.components
+  const { members, ledger, names, records, roots } = online.components
   if (members.standing !== 'member') return
+
+  if (ledger.roleOf(members.self) !== 'storage') yield* await nameChecks({ names, records, roots, clock }, options)
 
   // This machine says that it is often off, but the cluster does not treat it so.
   const isPresenceIgnored =

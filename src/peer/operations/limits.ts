@@ -9,6 +9,10 @@ export const operationLimits = {
   machineEventsMax: 500,
   /** Stored samples of disk usage: hourly for 7 days and daily for 366, with some to spare. */
   spaceSamplesMax: 600,
+  /** The pins of names that `doctor` reads concurrently. */
+  nameTargetsAtOnce: 16,
+  /** The names without a pin that `doctor` lists. It counts the others. */
+  namesListedMax: 100,
 } as const
 
 export const operationTimes = {
@@ -29,6 +33,10 @@ export const operationTimes = {
   overviewPollMs: 30_000,
   /** The activity list combines a machine's changes into one entry if the gaps between them are at most this long. */
   activityPauseMs: 600_000,
+  /** Timeout for reading the pin that a name points to. It is short because the answer to a write waits for it. */
+  nameTargetMs: 1_000,
+  /** How long `doctor` goes on reading the pins of names. It counts the rest as not checked. */
+  nameChecksMs: 30_000,
   /** How long a call with `replaces` waits for the new pin's copies, before it leaves the rest to the background. */
   replaceWaitMs: 5_000,
   /**

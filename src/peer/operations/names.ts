@@ -18,13 +18,14 @@ import { requireMember } from '../node/membership.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from './in-flight.ts'
+import { noteOnValue } from './name-keeping.ts'
 import { type NameResolvers, publishable } from './refs.ts'
 
 export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   follow: OnlineLifecycle['follow']
   operations: Operations
   /** Throws NO_PEER while the peer is offline. */
-  needOnline: () => Pick<Components, 'names' | 'ipns' | 'members'>
+  needOnline: () => Pick<Components, 'names' | 'ipns' | 'members' | 'records' | 'roots'>
 }
 
 type IpnsMethod = 'publish' | 'resolve'
@@ -60,7 +61,13 @@ function clusterNameMethods({ operations, needOnline, follow, clock, log }: Name
     get: (name, options = {}) =>
       operations.run(options, (signal) => needNames().get(name, { ...definedOnly(options), signal })),
     set: (name, value, options = {}) =>
-      operations.run(options, (signal) => needNames().set(name, value, { ...definedOnly(options), signal })),
+      operations.run(options, async (signal) => {
+        const { names, records, roots } = requireMember(needOnline())
+        const written = await names.set(name, value, { ...definedOnly(options), signal })
+
+        // After the write: from then on, the pin cannot be removed without `force`.
+        return { ...written, ...(await noteOnValue({ names, records, roots, clock }, value, { signal })) }
+      }),
     remove: (name, options = {}) =>
       operations.run(options, (signal) => needNames().remove(name, { ...definedOnly(options), signal })),
 
