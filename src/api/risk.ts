@@ -62,6 +62,12 @@ const report = object({
   findings: list(finding, 'the most severe first'),
   folders: optional(list(folder, 'the checked folders that this machine can read')),
   checked: object({ folders: count(), pins: count(), names: count() }),
+  sampled: optional(
+    object(
+      { copies: count('copies of pins and block groups'), blocks: count() },
+      'what surviving holders were asked to prove during the check; damage to other blocks is not noticed',
+    ),
+  ),
   itemsMax: count('the most items that a finding names'),
   proofAgeMs: count('a copy counts for this long after its last audit'),
 })

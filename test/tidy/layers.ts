@@ -273,6 +273,7 @@ const pinsEntrance = [
   'summary',
   'verdict',
   'retention',
+  'fresh-proofs',
 ].map((name) => `${pins}${name}.ts`)
 
 /** Other components import only the entrance of pins. Simulations may read everything, benchmarks all but the groups. */

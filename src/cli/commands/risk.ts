@@ -29,7 +29,9 @@ export const registerRisk: Register = (parent) =>
       const most = output.isVerbose ? report.itemsMax : itemsShown
       const isZone = report.zone !== undefined
       const findings = report.findings.flatMap((finding) => linesOf(finding, most, isZone))
-      await output.result(report, [headline(report), ...findings].join('\n'))
+      const isProven = report.verdict === 'nothing' || report.verdict === 'access'
+      const sample = !isProven && report.sampled?.copies ? ['', proofText(report)] : []
+      await output.result(report, [headline(report), ...findings, ...sample].join('\n'))
     }),
   })
 
@@ -42,18 +44,26 @@ function disasterText({ self, machine, zone, machines = [], peerId }: RiskReport
 }
 
 function headline(report: RiskReport): string {
-  const { verdict, at, checked, proofAgeMs } = report
+  const { verdict, at, checked } = report
   const disaster = disasterText(report)
   if (verdict === 'loss') return `data would be lost ${disaster}`
   if (verdict === 'unknown') return `unknown: could not verify that nothing would be lost ${disaster}`
 
   const { folders, pins, names } = checked
   const scope = `${counted(folders, 'folder')}, ${counted(pins, 'pin')} and ${counted(names, 'name')}`
-  const proof = `checked ${scope} at ${at}; copies were proven at most ${describeDuration(proofAgeMs)} ago`
+  const proof = `checked ${scope} at ${at}; ${proofText(report)}`
 
   if (verdict === 'access')
     return `access would be lost ${disaster}: the data would survive, but you would lose the access described below (${proof})`
   return `nothing would be lost ${disaster} (${proof})`
+}
+
+function proofText({ sampled, proofAgeMs }: RiskReport): string {
+  // A peer of an earlier release relies on its regular audits.
+  if (!sampled) return `copies were proven at most ${describeDuration(proofAgeMs)} ago`
+  if (sampled.copies === 0) return 'no copy was audited'
+
+  return `audited a sample of ${counted(sampled.blocks, 'block')} from ${counted(sampled.copies, 'copy', 'copies')} just now`
 }
 
 function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] {
@@ -191,7 +201,7 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
   return {
     offline: `${name} is offline: start it`,
     copying: `${name} is still copying or verifying: check again later`,
-    unproven: `${name} may have a copy, but it has not been proven recently: run '${commands.doctor()}' there`,
+    unproven: `${name} may have a copy, but has not proven it: run '${commands.doctor()}' there`,
     full: `${name} has no room: '${commands.doctor()}' there shows whether its capacity is reached or a disk is full or missing`,
     lean: `the files on ${name} do not count, because the folder is lean or partial there`,
     untracked: 'no machine that is online tracks these copies: start the others',

@@ -35,6 +35,8 @@ export const pinLimits = {
   bytesPerMessage: 1 * MiB,
   /** Blocks in one audit request. Also the minimum number of locally stored pins per audit round, if enough are due. */
   audited: 16,
+  /** Blocks that `risk` spreads over the pins or groups that it audits together: seconds of reading. Each gets one. */
+  freshProofBlocks: 512,
   /** On its way down to a random block, an audit always follows this many links, if it can. No file is that deep. */
   descentDepth: 16,
   /**

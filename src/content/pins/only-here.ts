@@ -1,16 +1,13 @@
 // Finds the local copies that no other member can prove at this moment. A coordinator's report is not enough: the
 // holder may have come back from a restart without its disk.
 
-import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { chunksOf, eachOf } from '../../base/parallel.ts'
-import type { PeerId } from '../../core/peer.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import { askCoordinators } from './coordinator/reports.ts'
+import type { FreshProofs, ProofRequest } from './fresh-proofs.ts'
 import { pinLimits } from './limits.ts'
-import type { CoordinatorReport } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { decodePinOf, isGroupKey, isWanted, type Pin, setOfKey } from './pin.ts'
-import { askForProof, pickOf, randomSamples } from './proof.ts'
 import { holdersOf, isAwaitingCopy } from './verdict.ts'
 
 export interface OnlyHereOptions extends Abortable {
@@ -19,20 +16,20 @@ export interface OnlyHereOptions extends Abortable {
    * copies that other members are still fetching.
    */
   patience: (isDone: () => Promise<boolean>) => Promise<boolean>
+  /** The proofs that the caller has collected already, to which the others are added. */
+  proofs: FreshProofs
 }
 
 /** The number of pins and folders that have a copy here which no other member can prove. */
-export async function countOnlyHere(parts: Parts, { patience, signal }: OnlyHereOptions): Promise<number> {
-  const census = new CopyCensus(parts, signal)
-  await patience(() => census.checkRound())
+export async function countOnlyHere(parts: Parts, options: OnlyHereOptions): Promise<number> {
+  const census = new CopyCensus(parts, options)
+  await options.patience(() => census.checkRound())
   return census.countUnproven()
 }
 
 class CopyCensus {
   readonly #parts: Parts
-  readonly #signal: AbortSignal | undefined
-  /** Members that did not answer a request for proof. They are not asked again. */
-  readonly #silentPeers = new Set<PeerId>()
+  readonly #options: OnlyHereOptions
   /** The keys of copies that another member is still fetching. */
   readonly #awaitedKeys = new Set<string>()
   /** The keys of copies that no other member has proven. This is final, since another sample might pass by chance. */
@@ -40,19 +37,16 @@ class CopyCensus {
   /** The keys of all local copies, in batches. Undefined after the first round. */
   #uncheckedKeys: Iterable<string[]> | undefined
 
-  constructor(parts: Parts, signal: AbortSignal | undefined) {
+  constructor(parts: Parts, options: OnlyHereOptions) {
     this.#parts = parts
-    this.#signal = signal
+    this.#options = options
     this.#uncheckedKeys = keysHere(parts.holdings, (key) => this.#localPin(key) !== undefined)
   }
 
   /** The first round checks every local copy, and later ones the awaited copies. True if none is awaited any more. */
   async checkRound(): Promise<boolean> {
     const batches = this.#uncheckedKeys ?? chunksOf([...this.#awaitedKeys], pinLimits.perMessage)
-    for (const keys of batches) {
-      const reports = await askCoordinators(this.#parts, keys, { signal: this.#signal })
-      await eachOf(keys, pinLimits.writesInFlight, (key) => this.#check(key, reports.get(key)))
-    }
+    for (const keys of batches) await this.#check(keys)
 
     this.#uncheckedKeys = undefined
     return this.#awaitedKeys.size === 0
@@ -65,36 +59,26 @@ class CopyCensus {
     return new Set(pinsAndSets).size
   }
 
-  async #check(key: string, report: CoordinatorReport | undefined): Promise<void> {
-    const pin = report ? decodePinOf(key, report.pin) : this.#localPin(key)
-    const needsProof = pin !== undefined && needsOtherCopy(pin)
-    if (needsProof && isAwaitingCopy({ report }, this.#parts.self)) {
-      this.#awaitedKeys.add(key)
-      return
+  async #check(keys: readonly string[]): Promise<void> {
+    const { self } = this.#parts
+    const { proofs, signal } = this.#options
+    const reports = await askCoordinators(this.#parts, keys, { signal })
+
+    const requests = new Map<string, ProofRequest>()
+    for (const key of keys) {
+      const report = reports.get(key)
+      const pin = report ? decodePinOf(key, report.pin) : this.#localPin(key)
+      this.#awaitedKeys.delete(key)
+      if (!pin || !needsOtherCopy(pin)) continue
+
+      if (isAwaitingCopy({ report }, self)) this.#awaitedKeys.add(key)
+      else requests.set(key, { pin, holders: holdersOf({ report }).filter((peer) => peer !== self) })
     }
 
-    this.#awaitedKeys.delete(key)
-    if (!needsProof) return
-
-    const isProven = await this.#isProvenByAny(pin, holdersOf({ report }))
-    if (!isProven) this.#unprovenKeys.push(key)
-  }
-
-  async #isProvenByAny(pin: Pin, holders: readonly PeerId[]): Promise<boolean> {
-    const { self, random } = this.#parts
-
-    for (const peer of holders) {
-      if (peer === self || this.#silentPeers.has(peer)) continue
-
-      const root = CID.parse(pin.cid)
-      // The sample of a group is picked from its list of blocks. For other pins this is undefined.
-      const pickFromGroup = pickOf(pin, random)
-      const samples = await randomSamples(this.#parts, root, [peer], this.#signal, pickFromGroup)
-      const verdict = await askForProof(this.#parts, peer, samples, this.#signal)
-      if (verdict === 'proven') return true
-      if (verdict === 'silent') this.#silentPeers.add(peer)
+    await proofs.collect(this.#parts, [...requests.values()], { signal })
+    for (const [key, request] of requests) {
+      if (!proofs.isProven(request)) this.#unprovenKeys.push(key)
     }
-    return false
   }
 
   /** The pin of the replica that is stored for the cluster, if that was ever complete, or else the pin made here. */

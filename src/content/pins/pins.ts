@@ -20,6 +20,7 @@ import type { CustodyHistory } from './custody/history.ts'
 import { restoreAsAdmin } from './custody/rescue.ts'
 import { pinsWithLabel, previewAll } from './every-pin.ts'
 import type { Losses } from './folder-set.ts'
+import type { FreshProofs, ProofRequest } from './fresh-proofs.ts'
 import { lossesOf, probedLosses } from './groups/availability.ts'
 import { isWaitingWorthIt, pollInitialStatus, targetsHaveRoom } from './initial-status.ts'
 import { countOnlyHere, type OnlyHereOptions } from './only-here.ts'
@@ -423,6 +424,11 @@ export class Pins implements AsyncDisposable {
   /** Repeats the audits on which `drained` relies. True if nothing remains to be handed over. */
   proveDrained({ signal }: Abortable = {}): Promise<boolean> {
     return this.#parts.reconciler.handover.proveAgain({ signal })
+  }
+
+  /** Audits holders now, and adds the verdicts to `proofs`. */
+  prove(requests: readonly ProofRequest[], { proofs, signal }: Abortable & { proofs: FreshProofs }): Promise<void> {
+    return proofs.collect(this.#parts, requests, { signal })
   }
 
   /** Audits the other holders of every local copy, and counts the pins and folders that none of them proves. */

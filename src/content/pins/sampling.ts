@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 import { missingBlock } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { type Block, codecs } from '../../core/block.ts'
-import type { LinksOf } from '../../core/ports.ts'
+import type { BlockReader, LinksOf } from '../../core/ports.ts'
 import type { Context } from './context.ts'
 import { pinLimits } from './limits.ts'
 
@@ -60,7 +60,7 @@ function linksIn(block: Block, linksOf: LinksOf): CID[] {
  * empty.
  */
 export async function* localBatches(
-  { store, linksOf, random }: Pick<Context, 'store' | 'linksOf' | 'random'>,
+  { store, linksOf, random }: Pick<Context, 'linksOf' | 'random'> & { store: BlockReader },
   { root, listed }: { root: CID; listed: readonly CID[] | undefined },
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Block[], undefined> {

@@ -184,7 +184,7 @@ export function obstacleText({ reason, machine, peerId }) {
   return {
     offline: `${name} is offline. Start it, then check again.`,
     copying: `${name} is still copying, or its copy is not proven yet. Check again later.`,
-    unproven: `${name} may have a copy, but it was not proven recently. Check its disk.`,
+    unproven: `${name} may have a copy, but has not proven it. Check its disk.`,
     full: `${name} has no room. Check its disks and “Space for others” in its settings, or add a machine.`,
     lean: `The files on ${name} do not count, because the folder is lean or partial there.`,
     untracked: 'No machine that is online tracks these copies. Start the others.',

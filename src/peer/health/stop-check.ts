@@ -6,6 +6,7 @@ import type { StopCheck } from '../../api/peer.ts'
 import type { RiskFinding, RiskReport } from '../../api/risk.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { FreshProofs } from '../../content/pins/fresh-proofs.ts'
 import type { RecordsObstacle } from '../../content/records/absence.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { counted } from '../../core/units.ts'
@@ -18,7 +19,7 @@ import { newPatience, noPatience, type Patience } from './risk/patience.ts'
 type Reason = StopCheck['reasons'][number]
 type RecordsAndPins = Pick<Components, 'records' | 'pins'>
 type Cluster = { components: Components; names: MachineNames; uploads: Uploads; clock: Clock }
-type Waiting = { patience: Patience; signal: AbortSignal }
+type Waiting = { patience: Patience; proofs: FreshProofs; signal: AbortSignal }
 type AssessRisk = (options: Waiting) => Promise<RiskReport>
 
 export async function checkStop(cluster: Cluster, assessRisk: AssessRisk, signal: AbortSignal): Promise<StopCheck> {
@@ -34,9 +35,8 @@ export async function checkStop(cluster: Cluster, assessRisk: AssessRisk, signal
   }
 
   const ofUploads = await uploadReasons(cluster.uploads, waitUntil)
-  const ofContent = await contentReasons(instances, assessRisk, { patience: waitUntil, signal }).catch(
-    reasonsForFailedCheck,
-  )
+  const waiting = { patience: waitUntil, proofs: new FreshProofs(), signal }
+  const ofContent = await contentReasons(instances, assessRisk, waiting).catch(reasonsForFailedCheck)
   // The content may take minutes, so the quorums come last.
   const ofRecords = await recordReasons(cluster, instances, signal).catch(reasonsForFailedCheck)
 
@@ -144,6 +144,7 @@ async function contentReasons(
   const reasons = findings.flatMap((finding) => reasonOf(finding) ?? [])
   if (reasons.length > 0) return reasons
 
+  // The report goes by the cluster's records. This goes by the copies here, and audits those that it has not covered.
   let count = 0
   for (const { pins } of instances) count += await pins.countOnlyHere(waiting)
   if (count === 0) return []

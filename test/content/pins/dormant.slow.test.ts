@@ -1,6 +1,7 @@
 // Pins that are not in memory are counted, repaired, audited, expired and handed over like the others.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { FreshProofs } from '../../../src/content/pins/fresh-proofs.ts'
 import { pinLimits } from '../../../src/content/pins/limits.ts'
 import { pinKey } from '../../../src/content/pins/pin.ts'
 import { World } from './world.ts'
@@ -189,7 +190,7 @@ test('a member that has missed removals releases its copies, and a lost record i
 test('a leaving member is drained only when the others have proven every copy', async () => {
   await using world = await filled()
   const { pins } = world.peer('A')
-  assert.equal(await world.run(pins.countOnlyHere({ patience: (isDone) => isDone() })), 0)
+  assert.equal(await world.run(pins.countOnlyHere({ patience: (isDone) => isDone(), proofs: new FreshProofs() })), 0)
 
   world.set('A', { state: 'leaving' })
   assert.equal(pins.drained(), false)

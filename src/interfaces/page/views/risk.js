@@ -8,7 +8,7 @@ import { Message } from '../parts/message.js'
 import { to } from '../place.js'
 import { fatesOf } from '../risk-folders.js'
 import { describeFinding, obstacleText } from '../risk-words.js'
-import { counted, momentText, sentence, spanText } from '../words.js'
+import { counted, momentText, sentence } from '../words.js'
 
 /** @typedef {import('../../../api/risk.ts').RiskReport} RiskReport */
 
@@ -62,10 +62,11 @@ function scenarioText(machine, zone, report) {
 }
 
 /** @param {RiskReport} report */
-const scopeNote = ({ proofAgeMs }) => html`
+const scopeNote = ({ sampled }) => html`
   <p class="hint quiet">
-    A copy counts if it is on another machine that is online, and was proven in the last ${spanText(proofAgeMs)}. The
-            files of lean and partial folders never count. Ignored files, files outside your folders, and the trash are not checked.
+    A copy counts if it is on another machine that is online, and proves it during the check.
+    ${sampled && `This check sampled ${counted(sampled.blocks, 'block')} from ${counted(sampled.copies, 'copy', 'copies')}.`}${' '}
+    The files of lean and partial folders never count. Ignored files, files outside your folders, and the trash are not checked.
   </p>
 `
 

@@ -2,7 +2,9 @@
 // coordinators know about the copies. decide.ts evaluates it. A coordinator is the member that audits the copies of a
 // pin or group of blocks. The `targets` are the machines that are assumed to be lost; `silent` members did not answer.
 
+import type { FreshProofs } from '../../../content/pins/fresh-proofs.ts'
 import { type GroupPin, isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
+import type { Pins } from '../../../content/pins/pins.ts'
 import type { Pool } from '../../../content/pins/pool.ts'
 import type { GroupState } from '../../../content/pins/verdict.ts'
 import { isAwaitingCopy } from '../../../content/pins/verdict.ts'
@@ -20,6 +22,7 @@ export interface Check extends Scenario {
   isMember(peer: PeerId): boolean
   /** Repeats a test until it passes or the time is up. Set if the check waits for copies that are on their way. */
   patience?: Patience | undefined
+  proofs: FreshProofs
   signal: AbortSignal
 }
 
@@ -98,6 +101,46 @@ interface UnrecordedCopies {
   keepers?: readonly PeerId[]
   /** Other machines that may have some of its blocks. */
   involved?: readonly PeerId[]
+}
+
+/**
+ * Has a surviving holder prove each part that a lost machine may have, and corrects the reports: a holder that fails or
+ * does not answer no longer has a proven copy. No report may reach `exposureOfState` without passing through here.
+ */
+export async function withFreshProofs<State extends GroupState>(
+  pins: Pick<Pins, 'prove'>,
+  states: readonly State[],
+  check: Check,
+  unrecordedOf: (state: State) => UnrecordedCopies = () => ({}),
+): Promise<State[]> {
+  const requests = states.flatMap((state) => {
+    const holders = survivorsOf(state, check)
+    if (!state.pin || holders.length === 0) return []
+
+    // Nothing is at stake if the verdict would be good even without any surviving copy.
+    const unproven = withHolders(state, (holder) => ({ ...holder, state: 'failing' }))
+    const isAtStake = exposureOfState(unproven, check, unrecordedOf(state)).level !== levels.proven
+    return isAtStake ? [{ pin: state.pin, holders }] : []
+  })
+
+  const { proofs } = check
+  await pins.prove(requests, check)
+  for (const peer of proofs.silent) check.silent.add(peer)
+
+  return states.map((state) =>
+    withHolders(state, (holder) => {
+      const verdict = state.pin && proofs.verdictOn(state.pin, holder.peer)
+      const hasFailed = holder.state === 'held' && (verdict === 'failed' || verdict === 'unchecked')
+      return hasFailed ? { ...holder, state: 'failing' } : holder
+    }),
+  )
+}
+
+type Holder = NonNullable<GroupState['report']>['holders'][number]
+
+function withHolders<State extends GroupState>(state: State, change: (holder: Holder) => Holder): State {
+  const { report } = state
+  return report ? { ...state, report: { ...report, holders: report.holders.map(change) } } : state
 }
 
 /** Whether a group or pin survives the assumed loss. */

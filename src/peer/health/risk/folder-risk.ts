@@ -11,6 +11,7 @@ import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import type { Pins } from '../../../content/pins/pins.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
 import type { State } from '../../../folders/map/types.ts'
@@ -18,13 +19,15 @@ import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { Remainder } from '../../operations/barrier.ts'
 import { blockLevels, levelOfContent, type RatedGroup } from './block-levels.ts'
 import { RiskTally, riskFinding } from './decide.ts'
-import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
+import { type Check, exposureOfState, isOnlyThisMachine, withFreshProofs } from './evidence.ts'
 import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from './exposure.ts'
 import { surveyPatiently } from './patient-survey.ts'
 
 export interface FolderCheck extends Check {
   clock: Clock
   isZone: boolean
+  /** The pins that replicate a folder: those of the vault if it is private. */
+  pinsOf(folder: OpenFolder): Pins
   /** How long a member has been offline; 0 if it is online. */
   awayMs(peer: PeerId): number
   /** True if a member runs a potluck version without groups. Folders are then replicated whole. */
@@ -55,9 +58,8 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
 
   // This machine may have blocks of any group, unless it has opened the folder only temporarily, to read it.
   const involved = folder.options.isView ? [] : [check.self]
-  const groups = reportedGroups.map(
-    (group): RatedGroup => ({ ...group, ...exposureOfState(group, check, { involved }) }),
-  )
+  const audited = await withFreshProofs(check.pinsOf(folder), reportedGroups, check, () => ({ involved }))
+  const groups = audited.map((group): RatedGroup => ({ ...group, ...exposureOfState(group, check, { involved }) }))
   const overall = worstOf(groups)
 
   // These cases need no walk: the folder has no state here, cannot be checked, or is proven as a whole.

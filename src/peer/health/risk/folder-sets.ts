@@ -4,7 +4,15 @@ import { groupPrefix, isOfPin, type Pin, setOfKey } from '../../../content/pins/
 import type { PeerId } from '../../../core/peer.ts'
 import type { Components } from '../../node/assemble.ts'
 import { exposureOfRecord, type RiskTally, untracked } from './decide.ts'
-import { type Check, exposureOfState, recordsBelow, statesOf, survivorsOf, wantedPin } from './evidence.ts'
+import {
+  type Check,
+  exposureOfState,
+  recordsBelow,
+  statesOf,
+  survivorsOf,
+  wantedPin,
+  withFreshProofs,
+} from './evidence.ts'
 import { type Exposure, levels, worstOf } from './exposure.ts'
 
 /** The records and pins of either plain or private content. */
@@ -35,7 +43,9 @@ export async function folderSets(
     if (!belongsToLargePin) folderGroups.set(found.key, pin)
   }
 
-  const states = await statesOf(circle.pins.pool.groups, folderGroups, check)
+  const reports = await statesOf(circle.pins.pool.groups, folderGroups, check)
+  const states = await withFreshProofs(circle.pins, reports, check)
+
   const sets = new Map<string, GroupSet>()
   for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) sets.set(id, judgeSet(groups, check))
 

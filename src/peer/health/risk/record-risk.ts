@@ -5,10 +5,11 @@
 // lesser risk, and `lostRecords` collects it.
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import { isFolderState, keysOfSet, type Pin, pinKey, pinPrefix } from '../../../content/pins/pin.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import { definitionOf, folderPrefix } from '../../../folders/registry/definitions.ts'
 import type { Components } from '../../node/assemble.ts'
 import { exposureOfRecord, RiskTally, riskFinding, untracked } from './decide.ts'
-import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
+import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin, withFreshProofs } from './evidence.ts'
 import { type Exposure, levels, worstOf } from './exposure.ts'
 
 export interface Section {
@@ -61,6 +62,11 @@ export async function nameAndFolderRecordRisk(
   return { checked, findings: names.findings }
 }
 
+/** The machines that added the content, and may have kept a copy. */
+function keepersOf({ pinRequests }: Pin): PeerId[] {
+  return pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
+}
+
 export async function pinRisk(components: Components, lostRecords: RiskTally, check: Check): Promise<Section> {
   // An add that begins during the listing may have its root here before it has a record.
   const ignoresNewPins = check.patience !== undefined
@@ -81,12 +87,20 @@ export async function pinRisk(components: Components, lostRecords: RiskTally, ch
   // `statesOf` takes pairs of a key and its group's record. Those records have not been read here.
   const keysToAsk = wantedPins.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
   const reports = await statesOf(components.pins.pool.groups, keysToAsk, check)
-  const states = new Map(reports.map((state) => [state.key, state]))
+
+  const keepersByKey = new Map<string, PeerId[]>()
+  for (const { pin, keys } of wantedPins) {
+    for (const key of keys) keepersByKey.set(key, [...(keepersByKey.get(key) ?? []), ...keepersOf(pin)])
+  }
+
+  const audited = await withFreshProofs(components.pins, reports, check, ({ key }) => ({
+    keepers: keepersByKey.get(key)!,
+  }))
+  const states = new Map(audited.map((state) => [state.key, state]))
 
   const pins = new RiskTally('pins')
   for (const { pin, keys, record } of wantedPins) {
-    // The machines that added the content, and may have kept a copy.
-    const keepers = pin.pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
+    const keepers = keepersOf(pin)
     const exposure = worstOf(keys.map((key) => exposureOfState(states.get(key)!, check, { keepers })))
 
     const label = pin.label?.name === undefined ? pin.cid : `${pin.label.name} (${pin.cid})`

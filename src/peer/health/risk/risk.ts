@@ -1,6 +1,6 @@
 // The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names,
-// folders and rights, and reports as unknown whatever it cannot check. It changes nothing, apart from sharing the
-// pending changes in this machine's folders and mounts.
+// folders and rights, and reports as unknown whatever it cannot check. A copy counts only if its holder proves it
+// during the check. It changes nothing, apart from sharing the pending changes in this machine's folders and mounts.
 //
 // The `targets` are the machines that are assumed to be lost. The *vault* holds the records and pins of private
 // folders.
@@ -9,6 +9,7 @@ import type { RiskFinding, RiskReport } from '../../../api/risk.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { handledElsewhere } from '../../../base/failures.ts'
+import { FreshProofs } from '../../../content/pins/fresh-proofs.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
@@ -52,6 +53,8 @@ export interface RiskQuestion {
   isPartOfZoneReport?: boolean
   /** If set, the report waits for copies that are on their way, and ignores pins that are added meanwhile. */
   patience?: Patience | undefined
+  /** Receives the proofs, for a caller that goes on to ask for more. */
+  proofs?: FreshProofs | undefined
   clock: Clock
   signal: AbortSignal
 }
@@ -114,6 +117,7 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
     ...shownSubject({ peers, zone }, names),
     folders: folders.sources,
     checked: { folders: folders.checked, pins: pins.checked, names: stored.names.checked },
+    sampled: check.proofs.sampled,
     itemsMax: riskLimits.itemsMax,
     proofAgeMs: times.proofCountsMs,
   }
@@ -177,7 +181,7 @@ function shownSubject(
 function newCheck(
   components: Components,
   { peers, zone }: { peers: readonly PeerId[]; zone: string | undefined },
-  { patience, clock, signal }: RiskQuestion,
+  { patience, proofs = new FreshProofs(), clock, signal }: RiskQuestion,
 ): FolderCheck {
   const { members, ledger, pins } = components
   const targets = new Set(peers)
@@ -199,6 +203,8 @@ function newCheck(
     silent: new Set<PeerId>(),
     isZone: zone !== undefined,
     patience,
+    proofs,
+    pinsOf: ({ isPrivate }) => (isPrivate ? components.vault()!.pins : pins),
     offline: isCutOff ? survivors.map(({ peer }) => peer) : undefined,
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
     awayMs,
