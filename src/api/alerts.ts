@@ -24,6 +24,7 @@ export const problemKinds = [
   'key',
   'orphans',
   'certificate',
+  'job',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 

@@ -3,12 +3,14 @@
 
 import { backOffMs } from './backoff.ts'
 import type { Clock } from './clock.ts'
-import { codeOf, sentenceOf } from './errors.ts'
+import { CodedError, codeOf, sentenceOf } from './errors.ts'
 import type { Log } from './log.ts'
+import { Setbacks } from './setbacks.ts'
 
 /** A log that may count failures, as that of a peer does. With any other, each failure is only logged. */
 export interface CountingLog extends Log {
   failures?: Failures
+  setbacks?: Setbacks
 }
 
 /** Adds the counters of one peer to a log. They travel with it to every component. */
@@ -19,6 +21,7 @@ export function countingLog(log: Log, clock: Clock): CountingLog {
     warn: (sentence) => log.warn(sentence),
     error: (sentence) => log.error(sentence),
     failures: new Failures(log, clock),
+    setbacks: new Setbacks(clock),
   }
 }
 
@@ -54,9 +57,21 @@ export function loggedUnlessAborted(
 const diskCodes = new Set(['STORE_FULL', 'STORE_FAILED', 'CATALOG_DAMAGED', 'EIO', 'ENOSPC', 'EDQUOT', 'EROFS'])
 
 /** True only for the disks of this machine: the errors of other members arrive as CALL_REFUSED. */
-function isDiskFailure(error: unknown): boolean {
+export function isDiskFailure(error: unknown): boolean {
   if (!(error instanceof Error) || codeOf(error) === 'CALL_REFUSED') return false
   return [error, error.cause].some((candidate) => diskCodes.has(codeOf(candidate) ?? ''))
+}
+
+/** These are retryable, but not because of another machine. */
+const listenCodes = new Set(['PORT_IN_USE', 'LISTEN_FAILED'])
+
+/** True for an error that no absent machine or lost connection explains. */
+export function isLocalFailure(error: unknown): boolean {
+  if (isDiskFailure(error) || listenCodes.has(codeOf(error) ?? '')) return true
+  if (error instanceof CodedError) return !error.retryable && error.code !== 'CALL_REFUSED'
+
+  const isOfFileSystem = error instanceof Error && 'path' in error
+  return isOfFileSystem || error instanceof TypeError || error instanceof RangeError
 }
 
 function isCancellation(error: unknown): boolean {

@@ -10,9 +10,9 @@ import type { Activity } from './activity.ts'
 import { backOffMs } from './backoff.ts'
 import { type Clock, sleep } from './clock.ts'
 import { sentenceOf } from './errors.ts'
-import { waitCancelled } from './failures.ts'
-import type { Log } from './log.ts'
+import { type CountingLog, isDiskFailure, isLocalFailure, waitCancelled } from './failures.ts'
 import type { Scope } from './scope.ts'
+import type { Setback } from './setbacks.ts'
 
 /** When the worker's next step should run. */
 export type StepResult = { next: 'now' } | Later | { next: 'never' }
@@ -56,7 +56,9 @@ export function chore(
 
 interface LoopDeps {
   clock: Clock
-  log: Log
+  log: CountingLog
+  /** The folder that the worker belongs to, if any. */
+  folderId?: string | undefined
   /** Tells the loop when to postpone steps (see `idleMs`). Without it, no step is postponed. */
   activity?: Activity | undefined
 }
@@ -70,6 +72,8 @@ export interface Worker {
   onWork?(wake: () => void): void
   /** The shortest time between two steps, even if the worker is woken. A burst of events then causes few steps. */
   restMs?(): number
+  /** Work that fails or is stuck although `step` does not throw. It is read after each step. */
+  setbacks?(): Setback[]
 }
 
 /** A base class for workers that call `wake` when new work arrives. */
@@ -94,6 +98,8 @@ export interface WorkerStatus {
   lastError?: string
 }
 
+/** Failed steps are a setback after this many in a row, which is about ten seconds of retries. */
+const setbackFailuresMin = 4
 const afterFailure = { firstMs: 1_000, mostMs: 60_000 }
 /** How often the loop checks whether a rest has been shortened. */
 const restCheckMs = 4_000
@@ -102,7 +108,8 @@ const restCheckMs = 4_000
 export class WorkerLoop {
   readonly #worker: Worker
   readonly #clock: Clock
-  readonly #log: Log
+  readonly #log: CountingLog
+  readonly #folderId: string | undefined
   readonly #stop = new AbortController()
   readonly #activity: Activity | undefined
   /** Ends the current `#sleepUnlessWoken`. */
@@ -111,18 +118,21 @@ export class WorkerLoop {
   #errors = 0
   #failuresInARow = 0
   #lastError: string | undefined
+  /** Set while the steps keep failing. */
+  #failing: Setback | undefined
   #running: Promise<void> | undefined
 
   constructor(deps: LoopDeps & { worker: Worker }) {
     this.#worker = deps.worker
     this.#clock = deps.clock
     this.#log = deps.log
+    this.#folderId = deps.folderId
     this.#activity = deps.activity
     this.#worker.onWork?.(() => this.wake())
   }
 
   start(): void {
-    this.#running ??= this.#run()
+    this.#running ??= this.#run().finally(() => this.#log.setbacks?.report(this, []))
   }
 
   /** Starts the next step now, or as soon as the running step ends, even if the worker asks for a delay. */
@@ -152,11 +162,13 @@ export class WorkerLoop {
         this.#woken = false
         result = await this.#worker.step(stop)
         this.#failuresInARow = 0
+        this.#failing = undefined
       } catch (error) {
         if (stop.aborted) return
         result = this.#noteFailure(error)
       }
       if (result.next === 'never') return
+      this.#reportSetbacks()
 
       const endedMs = this.#clock.monotonicMs()
       if (result.next === 'later') await this.#waitUntilDue(result)
@@ -174,11 +186,31 @@ export class WorkerLoop {
     this.#errors++
     this.#failuresInARow++
     this.#lastError = sentenceOf(error)
+    if (this.#failuresInARow >= setbackFailuresMin) this.#failing = this.#setbackOf(error)
 
     const level = isWorthWarning(this.#failuresInARow) ? 'warn' : 'debug'
     this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
 
     return { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
+  }
+
+  #setbackOf(error: unknown): Setback {
+    const { name } = this.#worker
+
+    return {
+      subject: name,
+      what: `the background task '${name}' keeps failing: ${sentenceOf(error)}`,
+      mend: 'it is retried automatically; if it keeps failing, see the log of the peer',
+      // The name may contain a path, or that of a private folder.
+      summary: 'a background task keeps failing',
+      cause: isLocalFailure(error) ? 'local' : 'network',
+      failure: { folderId: this.#folderId, isOfDisk: isDiskFailure(error) },
+    }
+  }
+
+  #reportSetbacks(): void {
+    const stated = this.#worker.setbacks?.() ?? []
+    this.#log.setbacks?.report(this, this.#failing ? [this.#failing, ...stated] : stated)
   }
 
   #restLeftMs(stepEndedMs: number): number {
@@ -241,8 +273,12 @@ function isWorthWarning(failuresInARow: number): boolean {
 }
 
 /** Runs workers until the scope ends. */
-export function runWorkers(scope: Scope, { clock, log, activity }: LoopDeps, workers: readonly Worker[]): WorkerLoop[] {
-  const loops = workers.map((worker) => new WorkerLoop({ worker, clock, log, activity }))
+export function runWorkers(
+  scope: Scope,
+  { clock, log, activity, folderId }: LoopDeps,
+  workers: readonly Worker[],
+): WorkerLoop[] {
+  const loops = workers.map((worker) => new WorkerLoop({ worker, clock, log, activity, folderId }))
   for (const loop of loops) {
     loop.start()
     scope.defer(() => loop.stop())

@@ -431,7 +431,7 @@ export class OpenFolder implements AsyncDisposable {
   }
 
   #start(diskActivity: Activity | undefined): void {
-    const { path, isPaused } = this.options
+    const { id: folderId, path, isPaused } = this.options
     const diskWorkers = this.disk.workers.map((worker) => {
       // A directory is not scanned before the other machines' state has arrived.
       const delayed = path === undefined ? worker : this.arrival.delaying(worker)
@@ -445,11 +445,11 @@ export class OpenFolder implements AsyncDisposable {
 
     // Without a directory or offline files, the workers may fall behind (see `lag`).
     const paced = this.disk === noDisk ? workers.map((worker) => this.lag.pacing(worker)) : workers
-    runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, paced)
+    runWorkers(this.#scope, { ...this.#deps, activity: this.activity, folderId }, paced)
     if (isPaused) return
 
     const activity = path === undefined ? this.activity : diskActivity
-    runWorkers(this.#scope, { ...this.#deps, activity }, diskWorkers)
+    runWorkers(this.#scope, { ...this.#deps, activity, folderId }, diskWorkers)
   }
 
   /** The workers that look after the state: its first scan, its copies, its snapshots and its git repositories. */

@@ -120,6 +120,7 @@ const problemWords = (machine, folder) => ({
     'potluck pin orphans',
   ],
   certificate: [`The certificate of ${machine} needs your attention`],
+  job: [`A background task on ${machine} is not working`],
 })
 
 /**

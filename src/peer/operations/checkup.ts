@@ -15,22 +15,23 @@ import { nameChecks } from './name-keeping.ts'
 import { type OwnFacts, workerStatuses } from './status.ts'
 
 export async function* checkup(
-  own: Omit<OwnFacts, 'page' | 'startedMs' | 'log'>,
+  own: Omit<OwnFacts, 'page' | 'startedMs'>,
   options: Abortable,
 ): AsyncGenerator<CheckResult> {
-  const { home, store, clock, config, online, monitor } = own
+  const { home, store, clock, log, config, online, monitor } = own
   const facts = online && (await factsOf(online, monitor, options))
   // The peer runs but is expected to reach nobody, like a laptop that travels.
   const isOffline = facts?.isOffline === true
 
+  const problems = await monitor.list(options)
   yield* diagnose({
     home: home.path,
     disk: await home.space(),
     added: await store.disks.space(),
     storeBytes: store.stats().inlineBytes + store.stats().fileBytes,
     capacity: config.capacity,
-    online: facts,
-    problems: await monitor.list(options),
+    online: facts && { ...facts, setbacks: log.setbacks?.all().map(({ what }) => what) ?? [] },
+    problems,
   })
 
   // Report only healthy mounts here. The others are in the list of problems.
@@ -39,7 +40,7 @@ export async function* checkup(
     if (isHealthy) yield passedCheck('mount', mountLine(mount))
   }
 
-  if (!isOffline) yield* monitor.alerts.checks()
+  if (!isOffline) yield* monitor.alerts.checks(problems)
 
   // A certificate that fails its check is reported as a problem instead.
   const certificate = await certificateCheck(config, clock.nowMs())

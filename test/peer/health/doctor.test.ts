@@ -115,9 +115,11 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
   ['blocks rotted', () => troubled({ rotten: 2 }), /^store: 2 blocks were found damaged .*verify/],
   [
     'background work fails',
-    () =>
-      sick({ workers: [{ name: 'scrub', status: '', errors: 9, failuresInARow: 4, lastError: 'the disk is gone' }] }),
-    /^background work: scrub \(failed 4 times in a row\); last error: the disk is gone/,
+    () => {
+      const setback = { subject: 'scrub', what: 'scrub fails', mend: 'see the log', cause: 'local', sinceMs: 0 }
+      return troubled({ jobs: { setbacks: [setback], nowMs: 0, listed: new Set() } })
+    },
+    /^background work: scrub fails \/ see the log/,
   ],
   [
     'it was shut out',

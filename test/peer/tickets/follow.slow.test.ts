@@ -61,7 +61,13 @@ test('a running peer follows across a restart, and an ended link deletes nothing
 
   await owner.peer.links.remove(ticket)
   await eventually('it has ended', async () => (await Array.fromAsync(guest.peer.follows.list()))[0].state === 'ended')
+  const jobProblems = async () => (await guest.peer.status()).problems.filter(({ kind }) => kind === 'job')
+  const [problem] = await jobProblems()
+  assert.match(problem.message, /the followed directory .*album is not updated/)
+  assert.ok((await Array.fromAsync(guest.peer.doctor())).some(({ ok, message }) => !ok && message === problem.message))
+
   await guest.peer.follows.remove(guest.at('album'))
+  assert.deepEqual(await jobProblems(), [])
   assert.deepEqual(await Array.fromAsync(guest.peer.follows.list()), [])
   assert.deepEqual(visible('album'), { one: '1', 'new/two': '2' })
 })

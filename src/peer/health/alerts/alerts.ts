@@ -3,7 +3,6 @@
 // problem. Each channel, the URL and the desktop, has an outbox that queues and sends its alerts.
 //
 // An incident has the ID of its problem. An alert has a random ID of its own, which the alert that resolves it repeats.
-import * as commands from '../../../advice/commands.ts'
 import type { AlertsTested } from '../../../api/alerts.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { CheckResult } from '../../../api/peer.ts'
@@ -15,6 +14,7 @@ import type { MachineNames } from '../../node/machines.ts'
 import type { Alert, Delivered } from '../../node/observer.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import type { Operations } from '../../operations/in-flight.ts'
+import { jobProblemId } from '../problems/jobs.ts'
 import { alertLimits, problemLimits, soon } from '../problems/limits.ts'
 import type { Problem } from '../problems/problem.ts'
 import { StoredRow } from '../problems/stored.ts'
@@ -38,6 +38,11 @@ interface AlertsDeps extends Pick<OnlineDeps, 'store' | 'clock' | 'random' | 'lo
  * when they are first listed.
  */
 const slowKinds: readonly Problem['kind'][] = ['absent', 'isolated', 'copies', 'lost']
+
+/** Such a problem, of any member, must not stop the heartbeats: only one that succeeds can end it. */
+function isAboutHeartbeat({ id }: Problem): boolean {
+  return id.endsWith(jobProblemId('alerts.heartbeat'))
+}
 
 export class Alerts {
   readonly workers: readonly Worker[]
@@ -104,7 +109,7 @@ export class Alerts {
 
     const wasWell = this.#isWell
     // An empty list that is incomplete does not show that the announced problems are gone.
-    this.#isWell = problems.length === 0 && (isComplete || this.#openAlerts().length === 0)
+    this.#isWell = problems.every(isAboutHeartbeat) && (isComplete || this.#openAlerts().length === 0)
     if (this.#isWell && !wasWell) this.#heartbeat.wake()
 
     if (isChanged) await this.#flush()
@@ -149,17 +154,10 @@ export class Alerts {
   }
 
   /** The `doctor` checks that report failing requests to `alerts.url` and `alerts.heartbeat`. */
-  checks(): CheckResult[] {
-    const failures = { 'alerts.url': this.#urlOutbox.failure, 'alerts.heartbeat': this.#heartbeat.failure }
-    const checks: CheckResult[] = []
-
-    for (const [key, why] of Object.entries(failures)) {
-      if (!why) continue
-
-      const mend = `check the URL with '${commands.config(key)}'; '${commands.alertsTest()}' sends a test request`
-      checks.push(failedCheck('alerts', `${key} fails: ${why}`, mend))
-    }
-    return checks
+  checks(problems: readonly Problem[]): CheckResult[] {
+    const setbacks = [...this.#urlOutbox.setbacks(), ...this.#heartbeat.setbacks()]
+    const unlisted = setbacks.filter(({ subject }) => !problems.some(({ id }) => id === jobProblemId(subject)))
+    return unlisted.map(({ what, mend }) => failedCheck('alerts', what, mend))
   }
 
   readonly test: Peer['alerts']['test'] = (options = {}) =>

@@ -2,10 +2,12 @@
 import { withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import type { Setback } from '../../../base/setbacks.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { Config } from '../../home/config.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { alertLimits, soon } from '../problems/limits.ts'
+import { channelSetback } from './channel-setback.ts'
 
 interface HeartbeatDeps extends Pick<OnlineDeps, 'clock' | 'log' | 'environment'> {
   config: () => Config
@@ -29,6 +31,10 @@ export class Heartbeat extends WakeableWorker {
     if (this.failure !== undefined) return this.failure
 
     return this.#deps.isWell() ? 'running' : 'sends no heartbeat while a problem is reported'
+  }
+
+  setbacks(): Setback[] {
+    return this.failure === undefined ? [] : [channelSetback('alerts.heartbeat', this.failure)]
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

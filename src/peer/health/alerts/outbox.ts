@@ -5,10 +5,12 @@ import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
+import type { Setback } from '../../../base/setbacks.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { counted } from '../../../core/units.ts'
 import type { Alert } from '../../node/observer.ts'
 import { alertLimits } from '../problems/limits.ts'
+import { channelSetback } from './channel-setback.ts'
 
 interface OutboxDeps {
   clock: Clock
@@ -26,12 +28,14 @@ export class Outbox extends WakeableWorker {
   failure: string | undefined
   readonly #deps: OutboxDeps
   readonly #limits: { triesMax: number; waitingMax: number }
+  readonly #channel: 'url' | 'desktop'
   #tries = 0
 
   constructor(deps: OutboxDeps, channel: 'url' | 'desktop', waiting: readonly Alert[]) {
     super()
     this.name = `sending alerts to the ${channel === 'url' ? 'URL' : channel}`
     this.#deps = deps
+    this.#channel = channel
     this.#limits = alertLimits[channel]
     this.waiting = [...waiting]
   }
@@ -39,6 +43,12 @@ export class Outbox extends WakeableWorker {
   status(): string {
     const queued = `${counted(this.waiting.length, 'alert is', 'alerts are')} queued`
     return this.failure === undefined ? queued : `${queued}; the last attempt failed: ${this.failure}`
+  }
+
+  /** A machine need not have a desktop. Without a queued alert nothing is retried, so the failure could never end. */
+  setbacks(): Setback[] {
+    if (this.#channel !== 'url' || this.failure === undefined || this.waiting.length === 0) return []
+    return [channelSetback('alerts.url', this.failure)]
   }
 
   add(alert: Alert): void {

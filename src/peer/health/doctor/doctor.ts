@@ -25,6 +25,8 @@ export interface OnlineFacts extends NetworkFacts {
   self: string
   membership: string
   workers: readonly WorkerStatus[]
+  /** What is wrong with each background job that fails or is stuck. */
+  setbacks?: readonly string[]
   /** How long DHT announcements are overdue; 0 if there is no peer to announce to. */
   announcedLateMs: number
   findability?: Findability
@@ -54,6 +56,7 @@ const checkNames: Partial<Record<Problem['kind'], string>> = {
   rot: 'store',
   paused: 'folders',
   'mass-change': 'folders',
+  job: 'background work',
 }
 
 /**
@@ -222,22 +225,10 @@ export function announcingCheck(facts: Pick<OnlineFacts, 'announcedLateMs' | 'fi
   )
 }
 
-/** A worker is reported only after this many consecutive failures, which is about ten seconds of retries. */
-const reportedFailuresMin = 4
+/** Setbacks that need a person are problems, which replace this check. */
+function workersCheck({ workers, setbacks = [] }: OnlineFacts): CheckResult {
+  if (setbacks.length > 0) return passedCheck('background work', `being retried: ${setbacks.join('; ')}`)
 
-export function workersCheck({ workers }: Pick<OnlineFacts, 'workers'>): CheckResult {
-  const failing = workers.filter(({ failuresInARow }) => failuresInARow >= reportedFailuresMin)
-  const [first] = failing
-  if (!first)
-    return passedCheck(
-      'background work',
-      `${counted(workers.length, 'background task is', 'background tasks are')} running normally`,
-    )
-
-  const failures = failing.map(({ name, failuresInARow }) => `${name} (failed ${failuresInARow} times in a row)`)
-  return failedCheck(
-    'background work',
-    `${failures.join(', ')}; last error: ${first.lastError}`,
-    'it is retried automatically; if it keeps failing, see the log of the peer',
-  )
+  const tasks = counted(workers.length, 'background task is', 'background tasks are')
+  return passedCheck('background work', `${tasks} running normally`)
 }

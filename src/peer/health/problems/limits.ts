@@ -41,6 +41,10 @@ export const problemLimits = {
    * transit.
    */
   lostMs: minuteMs,
+  /** A background job may fail for this long, with all members online, if the network could be the cause. */
+  jobMs: 5 * minuteMs,
+  /** The interval at which hints and web links are checked for progress, unless this machine is idle. */
+  stallLookMs: 15_000,
   /** Damaged blocks are reported until no further damage has been found for this long. */
   rotMs: 7 * dayMs,
   /** `status` shows a one-time event, such as a revoked kit, for this long. */

@@ -15,6 +15,7 @@ import { withheldContent } from '../../node/open-network.ts'
 import { findLockedBlocks, heldAdvice, restoreHome, unshareableAdvice } from '../findings/remedies.ts'
 import { incompleteLockText, lostCatalogText } from '../findings/sentences.ts'
 import { type AbsenceSettings, allowedMs } from './absence.ts'
+import { type JobEvidence, jobProblems } from './jobs.ts'
 import { problemLimits } from './limits.ts'
 import { type FolderName, inFolder, onMachine, type Problem, spanText } from './problem.ts'
 
@@ -41,6 +42,7 @@ export interface Evidence {
   /** Kits that wait for this machine's confirmation. */
   kits?: readonly Problem[] | undefined
   mounts?: readonly Problem[] | undefined
+  jobs?: JobEvidence | undefined
   disks: readonly DiskEvidence[]
   /** Added disks that are missing, have failed or take no writes. */
   failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why'>[] | undefined
@@ -110,7 +112,10 @@ const detectors: readonly ((evidence: Evidence) => Problem[])[] = [
 ]
 
 export function problemsOf(evidence: Evidence): Problem[] {
-  return detectors.flatMap((detect) => detect(evidence))
+  const { jobs, self, settings } = evidence
+  const others = detectors.flatMap((detect) => detect(evidence))
+
+  return jobs ? [...others, ...jobProblems(jobs, { self, settings, others })] : others
 }
 
 function exclusions({ exclusion, machines }: Evidence): Problem[] {

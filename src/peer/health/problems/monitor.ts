@@ -20,6 +20,7 @@ import { CopiesWatch } from './copies-watch.ts'
 import { type EvidenceDeps, localEvidence } from './evidence.ts'
 import { ReportExchange } from './exchange.ts'
 import { emptyState, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
+import { type JobEvidence, jobNotices } from './jobs.ts'
 import { kitEvents } from './kits.ts'
 import { Lapses, type LapsesDeps } from './lapses.ts'
 import { soon as cappedByAlertDelay, problemLimits } from './limits.ts'
@@ -27,6 +28,7 @@ import { type MachineEvidence, problemsOf } from './list.ts'
 import { MemberReports } from './member-reports.ts'
 import { Notices } from './notices.ts'
 import type { Problem } from './problem.ts'
+import { StallWatch } from './stall-watch.ts'
 import { StepTimer } from './step-timer.ts'
 import { StoredRow } from './stored.ts'
 
@@ -56,6 +58,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #damage: MonitorState['rot']
   /** The IDs of the problems in the last list. */
   #listedIds: ReadonlySet<string>
+  /** The monotonic time since which all members are online, and this machine has a connection. */
+  #connectedSinceMs: number | undefined
   /** The current `Online`, and the monotonic time of the first step that used it. */
   #started: { online: Online | undefined; atMs: number } | undefined
   /** The `#signature` at the last save, and the monotonic time of that save. */
@@ -90,10 +94,11 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       report: () => this.#report(),
       onReport: (from, report) => this.#onReport(from, report),
     })
-    this.workers = [this, this.#copiesWatch, this.#exchange, ...this.alerts.workers]
+    this.workers = [this, this.#copiesWatch, this.#exchange, new StallWatch(deps), ...this.alerts.workers]
 
     deps.activity?.onResume(() => this.#stepAfterRest())
     deps.store.disks.changes.add(() => this.#stepAfterRest())
+    if (deps.log.setbacks) deps.log.setbacks.onChange = () => this.#stepAfterRest()
     deps.store.onDamage = (blocks) => {
       this.#damage = { blocks: this.#damage.blocks + blocks, quietMs: 0 }
       this.#stepAfterRest()
@@ -222,6 +227,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       isolatedMs: this.#tracker.isolatedMs,
       content: this.#lacks.filter(isDue).map(({ problem }) => problem),
       rotten: this.#damage.blocks,
+      jobs: this.#jobEvidence(),
       listed: this.#listedIds,
     })
 
@@ -240,7 +246,25 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   notices(): Problem[] {
     const online = this.#deps.online()
     const latest = online ? kitEvents(online).filter(({ isLast }) => isLast) : []
-    return this.#notices.recent(latest, this.#deps.clock.nowMs())
+    const events = this.#notices.recent(latest, this.#deps.clock.nowMs())
+
+    return [...events, ...jobNotices(this.#jobEvidence(), this.#deps.config())]
+  }
+
+  #jobEvidence(): JobEvidence {
+    const { clock, log, online } = this.#deps
+    const nowMs = clock.monotonicMs()
+
+    const hasConnection = Boolean(online()?.host.network.connected().length)
+    const isConnected = hasConnection && this.#others().every(({ liveness }) => liveness === 'alive')
+    this.#connectedSinceMs = isConnected ? (this.#connectedSinceMs ?? nowMs) : undefined
+
+    return {
+      setbacks: log.setbacks?.all() ?? [],
+      nowMs,
+      connectedSinceMs: this.#connectedSinceMs,
+      listed: this.#listedIds,
+    }
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

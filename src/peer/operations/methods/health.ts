@@ -45,10 +45,10 @@ export function healthMethods(deps: Deps): HealthMethods {
 
 async function* doctor(deps: Deps, options: Abortable): AsyncGenerator<CheckResult> {
   const { ports, state, operations, monitor, mounts, thumbnails } = deps
-  const { home, store, environment, clock } = ports
+  const { home, store, environment, clock, log } = ports
 
   yield* operations.stream(options, (signal) =>
-    checkup({ home, store, clock, online: state.online(), config: state.config(), monitor, mounts }, { signal }),
+    checkup({ home, store, clock, log, online: state.online(), config: state.config(), monitor, mounts }, { signal }),
   )
   yield await operations.run(options, (signal) => thumbnails.check({ signal }))
 

@@ -1,6 +1,7 @@
 // The background work for one directory that follows another person's link. It asks that owner for the current
 // version, more rarely while nothing changes.
 
+import * as commands from '../../../advice/commands.ts'
 import type { Got } from '../../../api/content.ts'
 import type { FollowInfo } from '../../../api/tickets.ts'
 import { backOffMs } from '../../../base/backoff.ts'
@@ -8,6 +9,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { loggedUnlessAborted } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
+import type { Setback } from '../../../base/setbacks.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import { timeOf } from '../../../core/units.ts'
 import { guestTimes } from '../limits.ts'
@@ -29,6 +31,8 @@ export class LinkFollower implements Worker {
   readonly #path: string
   /** The checks since the last update, which set the delay before the next. */
   #quietChecks = 0
+  /** Why the last check failed. Unlike `standing`, it stays while the next attempt runs. */
+  #setback: Setback | undefined
   #tidiedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: FollowerDeps, followed: Followed, path: string) {
@@ -39,6 +43,10 @@ export class LinkFollower implements Worker {
 
   status(): string {
     return `${this.#path}: ${this.standing.state}`
+  }
+
+  setbacks(): Setback[] {
+    return this.#setback ? [this.#setback] : []
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -64,6 +72,7 @@ export class LinkFollower implements Worker {
   #noteChecked(got: Got | undefined): void {
     const { clock, log } = this.#deps
     this.standing = { state: 'current', checked: timeOf(clock.nowMs()) }
+    this.#setback = undefined
     if (!got) return
 
     this.#quietChecks = 0
@@ -78,6 +87,22 @@ export class LinkFollower implements Worker {
     if (state !== this.standing.state) this.#deps.log.warn(`${this.#path} is not updated: ${why}`)
 
     this.standing = { state, why }
+    this.#setback = this.#setbackOf(error)
+  }
+
+  #setbackOf(error: unknown): Setback {
+    const stopCommand = `'${commands.followRm(this.#path)}' stops following, and keeps the files`
+    const isOwnerAway = ['LINK_UNAVAILABLE', 'TIMED_OUT'].includes(codeOf(error) ?? '')
+    const advice =
+      this.standing.state === 'ended' ? 'ask its owner for a new ticket' : 'it is tried again automatically'
+
+    return {
+      subject: `follow ${this.#path}`,
+      what: `the followed directory ${this.#path} is not updated: ${sentenceOf(error)}`,
+      mend: `${advice}; ${stopCommand}`,
+      summary: 'a directory that follows a ticket is not updated',
+      cause: isOwnerAway ? 'stranger' : 'local',
+    }
   }
 
   /** It runs only after a successful check, so that an ended link deletes nothing. */

@@ -1,0 +1,61 @@
+// The one place where a peer's background jobs report that they fail or are stuck. Every `WorkerLoop` does so after each
+// step, and the health monitor turns the reports into problems.
+import type { Clock } from './clock.ts'
+
+export interface Setback {
+  /** Identifies the setback among those of all jobs, and stays the same while it lasts. */
+  subject: string
+  /** What is wrong, and what to do about it. These may name files and private folders. */
+  what: string
+  mend: string
+  /** `what` without such names, for alerts and other members. */
+  summary: string
+  /**
+   * - `local`: it needs no other machine, so waiting will not help.
+   * - `network`: it may be only because a member is away, or this machine is offline.
+   * - `hub`: it waits for a hub, which should be always on.
+   * - `stranger`: it waits for another person's machine, which may often be off.
+   */
+  cause: 'local' | 'network' | 'hub' | 'stranger'
+  /** Set if a worker's steps throw. A problem of that folder, or of a disk, may then say the same. */
+  failure?: { folderId: string | undefined; isOfDisk: boolean }
+}
+
+export interface DatedSetback extends Setback {
+  /** The monotonic time of the first report. */
+  sinceMs: number
+}
+
+export class Setbacks {
+  /** Called when a setback begins, ends or changes its cause. */
+  onChange = (): void => {}
+  readonly #clock: Clock
+  readonly #byJob = new Map<object, DatedSetback[]>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Replaces a job's setbacks. A job that ends must report none. */
+  report(job: object, setbacks: readonly Setback[]): void {
+    const before = this.#byJob.get(job) ?? []
+    if (before.length + setbacks.length === 0) return
+
+    const nowMs = this.#clock.monotonicMs()
+    const beginnings = new Map(before.map((setback) => [keyOf(setback), setback.sinceMs]))
+    const dated = setbacks.map((setback) => ({ ...setback, sinceMs: beginnings.get(keyOf(setback)) ?? nowMs }))
+    if (dated.length > 0) this.#byJob.set(job, dated)
+    else this.#byJob.delete(job)
+
+    const isSame = dated.length === before.length && dated.every((setback) => beginnings.has(keyOf(setback)))
+    if (!isSame) this.onChange()
+  }
+
+  all(): DatedSetback[] {
+    return [...this.#byJob.values()].flat()
+  }
+}
+
+function keyOf({ subject, cause }: Setback): string {
+  return `${cause} ${subject}`
+}
