@@ -1,14 +1,12 @@
 // A listener that other machines may reach with an access key. It uses TLS if a certificate is configured. Plain HTTP
-// is allowed only on loopback, or if the user has set `insecure`. This file also has the limiter for failed logins.
+// is allowed only on loopback, or if the user has set `insecure`.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import { Lru } from '../../base/lru.ts'
 import { type Worker, WorkerLoop } from '../../base/worker.ts'
-import { clientOf } from '../../core/address.ts'
 import { type Certificate, readCertificate } from '../../peer/home/certificate.ts'
 import type { Config } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -25,10 +23,6 @@ const exposedLimits = {
   idleMs: 600_000,
   /** Longer than the 60 s after which most clients and proxies close an idle connection themselves. */
   keepAliveMs: 75_000,
-  /** How many failed logins a client may accumulate before it has to wait. One is forgiven every `failureMs`. */
-  failuresMax: 20,
-  failureMs: 3_000,
-  clientsMax: 10_000,
   /** How often the certificate's files are read again. */
   renewalMs: 60_000,
 } as const
@@ -113,48 +107,4 @@ function renewal(server: SecureServer, first: Certificate, { what, settings }: E
       return { next: 'later', delayMs: exposedLimits.renewalMs }
     },
   }
-}
-
-/**
- * Counts failed logins by client address. A client that has to wait is refused before its credentials are checked. A
- * key ID that has logged in from an address before is counted separately: behind a proxy all clients have one address,
- * and one of them must not lock out the rest.
- */
-export class FailedLogins {
-  readonly #clock: Clock
-  /** For each client, the monotonic time by which all its failed logins will have been forgiven. */
-  readonly #clearAtMs = new Lru<string, number>(exposedLimits.clientsMax)
-  readonly #successfulLogins = new Lru<string, true>(exposedLimits.clientsMax)
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
-  /** 0 if the credentials may be checked now; otherwise the milliseconds until they may. */
-  waitMs(request: IncomingMessage, id: string): number {
-    const clearAtMs = this.#clearAtMs.get(this.#bucketOf(request, id)) ?? 0
-    const leftMs = clearAtMs - this.#clock.monotonicMs()
-    const toleratedMs = (exposedLimits.failuresMax - 1) * exposedLimits.failureMs
-    return Math.max(0, leftMs - toleratedMs)
-  }
-
-  note(request: IncomingMessage, id: string, isAccepted: boolean): void {
-    if (isAccepted) {
-      this.#successfulLogins.set(`${addressOf(request)} ${id}`, true)
-      return
-    }
-
-    const bucket = this.#bucketOf(request, id)
-    const fromMs = Math.max(this.#clock.monotonicMs(), this.#clearAtMs.get(bucket) ?? 0)
-    this.#clearAtMs.set(bucket, fromMs + exposedLimits.failureMs)
-  }
-
-  #bucketOf(request: IncomingMessage, id: string): string {
-    const clientAndKey = `${addressOf(request)} ${id}`
-    return this.#successfulLogins.get(clientAndKey) ? clientAndKey : addressOf(request)
-  }
-}
-
-function addressOf({ socket }: IncomingMessage): string {
-  return clientOf(socket.remoteAddress ?? '')
 }

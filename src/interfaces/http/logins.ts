@@ -3,10 +3,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as commands from '../../advice/commands.ts'
 import { codeOf } from '../../base/errors.ts'
-import { idOf } from '../../peer/access-keys/record.ts'
+import { type Grant, idOf } from '../../peer/access-keys/record.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Caller, RpcDeps } from '../../peer/kubo/deps.ts'
-import { FailedLogins } from './exposed.ts'
+import { FailedLogins } from './failed-logins.ts'
 import { hasToken } from './listen.ts'
 
 export class Logins {
@@ -29,28 +29,33 @@ export class Logins {
         `send the secret of an access key as a bearer token; '${commands.keyCreate()}' makes one`,
       )
 
-    // Check the API token before the rate limit, so that others' failed logins never lock out the peer's own user.
     if (this.#token && hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))
       return { keyId: undefined, isReadOnly: false }
 
-    const id = idOf(secret)
-    const waitSeconds = Math.ceil(this.#failedLogins.waitMs(request, id) / 1_000)
-    if (waitSeconds > 0) {
-      response.setHeader('retry-after', waitSeconds)
-      throw new NodeError('LOGINS_LIMITED', `too many failed logins; try again in ${waitSeconds} s`)
-    }
-
-    const grant = await this.#deps.peer.keys.bySecret(secret).catch((error: unknown) => {
-      // A peer outside a cluster has no access keys, so treat the secret as wrong.
-      if (codeOf(error) !== 'NO_MEMBER') throw error
-    })
-    this.#failedLogins.note(request, id, Boolean(grant))
-
-    if (!grant)
-      throw new NodeError('TOKEN_INVALID', 'the token is wrong, or its access key does not work on this machine')
+    const grant = await this.#failedLogins.lookUp(request, idOf(secret), () => this.#grantOf(secret))
+    if (!grant) throw this.#refusal(request, response)
     if (grant.folders) throw new NodeError('ACCESS_DENIED', 'this API does not accept keys that are limited to folders')
 
     return { keyId: grant.id, isReadOnly: grant.isReadOnly, isApi: grant.isApi === true }
+  }
+
+  async #grantOf(secret: string): Promise<Grant | undefined> {
+    try {
+      return await this.#deps.peer.keys.bySecret(secret)
+    } catch (error) {
+      // A peer outside a cluster has no access keys, so treat the secret as wrong.
+      if (codeOf(error) === 'NO_MEMBER') return undefined
+      throw error
+    }
+  }
+
+  #refusal(request: IncomingMessage, response: ServerResponse): NodeError {
+    const why = 'the token is wrong, or its access key does not work on this machine'
+    const waitSeconds = this.#failedLogins.fail(request)
+    if (waitSeconds === 0) return new NodeError('TOKEN_INVALID', why)
+
+    response.setHeader('retry-after', waitSeconds)
+    return new NodeError('LOGINS_LIMITED', `too many failed logins: ${why}; try again in ${waitSeconds} s`)
   }
 }
 

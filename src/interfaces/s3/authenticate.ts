@@ -4,7 +4,7 @@ import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { AccessKeys } from '../../peer/access-keys/access-keys.ts'
 import type { Grant } from '../../peer/access-keys/record.ts'
-import type { FailedLogins } from '../http/exposed.ts'
+import type { FailedLogins } from '../http/failed-logins.ts'
 import { S3Error } from './errors.ts'
 import type { S3Request } from './request.ts'
 import { headerClaimV2, queryClaimV2 } from './signature-v2.ts'
@@ -41,17 +41,7 @@ export async function authenticate(
 ): Promise<Caller> {
   claim.checkTime(clock.nowMs())
 
-  const requireAdmitted = (): void => {
-    const seconds = Math.ceil(logins.waitMs(incoming, claim.keyId) / 1000)
-    if (seconds > 0) throw new S3Error('SlowDown', 'too many failed logins', { 'retry-after': String(seconds) })
-  }
-
-  requireAdmitted()
-  const grant = await keys.byId(claim.keyId)
-  // Check the limit again: other logins may have failed during the lookup.
-  requireAdmitted()
-
-  let isAccepted = false
+  const grant = await logins.lookUp(incoming, claim.keyId, () => keys.byId(claim.keyId))
   try {
     if (!grant)
       throw new S3Error(
@@ -59,10 +49,10 @@ export async function authenticate(
         `the access key is unknown or does not work here; see '${commands.keyLs()}'`,
       )
 
-    const signatures = claim.verify(grant.secret)
-    isAccepted = true
-    return { grant, region: claim.region, signatures }
-  } finally {
-    logins.note(incoming, claim.keyId, isAccepted)
+    return { grant, region: claim.region, signatures: claim.verify(grant.secret) }
+  } catch (error) {
+    const waitSeconds = logins.fail(incoming)
+    if (waitSeconds === 0) throw error
+    throw new S3Error('SlowDown', 'too many failed logins', { 'retry-after': String(waitSeconds) })
   }
 }

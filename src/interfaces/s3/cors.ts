@@ -3,12 +3,13 @@
 // refusal.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
+import { RateLimiter } from '../../base/token-bucket.ts'
 import { decoded } from '../../folders/bucket/formats.ts'
 import { documentOf } from '../../folders/bucket/tree.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import type { Grant } from '../../peer/access-keys/record.ts'
+import { type Grant, keyLimits } from '../../peer/access-keys/record.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
-import { FailedLogins } from '../http/exposed.ts'
+import { FailedLogins } from '../http/failed-logins.ts'
 import type { Reply, S3Call } from './call.ts'
 import { type CorsRule, corsDocument, corsHeaders, corsRules, corsRulesIn } from './cors-rules.ts'
 import { readSettings } from './documents.ts'
@@ -18,6 +19,9 @@ import type { S3Request } from './request.ts'
 
 /** Without the grant of an access key, `served.ifOpen` finds only folders that are not private. */
 const noGrant = undefined
+
+/** A folder stays open, so a page needs one opening for each of its buckets. */
+const openingRate = { burst: 20, perSecond: 1 / 3 }
 
 export async function getCors(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('read')
@@ -35,12 +39,14 @@ export async function putCors(call: S3Call): Promise<Reply> {
 
 export class Cors {
   readonly #peer: Pick<LocalPeer, 'keys' | 'served'>
-  /** Limits failed key lookups. Separate from the login limiter, so that preflights cannot lock out logins. */
   readonly #failedLookups: FailedLogins
+  /** By key ID, limits how often unsigned requests can have folders opened. */
+  readonly #openings: RateLimiter<string>
 
   constructor(peer: Pick<LocalPeer, 'keys' | 'served'>, clock: Clock) {
     this.#peer = peer
     this.#failedLookups = new FailedLogins(clock)
+    this.#openings = new RateLimiter(clock, openingRate, keyLimits.keysMax)
   }
 
   async preflight(incoming: IncomingMessage, request: S3Request, signal: AbortSignal): Promise<Reply> {
@@ -96,21 +102,19 @@ export class Cors {
     if (publicFolder) return publicFolder
 
     const id = query.get('X-Amz-Credential')?.split('/')[0] ?? query.get('AWSAccessKeyId')
-    if (!id || this.#failedLookups.waitMs(incoming, id) > 0) return undefined
+    if (!id) return undefined
 
-    const grant = await keys.byId(id)
-    const openFolder = grant && served.ifOpen(grant, bucket)
-    if (openFolder) {
-      this.#failedLookups.note(incoming, id, true)
-      return openFolder
+    const grant = await this.#failedLookups.lookUp(incoming, id, () => keys.byId(id))
+    if (!grant) {
+      this.#failedLookups.fail(incoming)
+      return undefined
     }
 
-    // Any other lookup counts as failed, even with a valid key, which limits how often a client can have folders opened.
-    // Check the limit again first: other lookups may have failed meanwhile.
-    if (this.#failedLookups.waitMs(incoming, id) > 0) return undefined
-    this.#failedLookups.note(incoming, id, false)
+    const openFolder = served.ifOpen(grant, bucket)
+    if (openFolder) return openFolder
 
-    return grant && (await served.open(grant, bucket, 'read', { signal }))
+    const mayOpen = this.#openings.request(id) === 0
+    return mayOpen ? await served.open(grant, bucket, 'read', { signal }) : undefined
   }
 }
 

@@ -8,7 +8,8 @@ import { systemRandom } from '../../base/random.ts'
 import { type Grant, idOf } from '../../peer/access-keys/record.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { Backlog } from '../http/backlog.ts'
-import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
+import { type Exposed, openExposed } from '../http/exposed.ts'
+import { FailedLogins } from '../http/failed-logins.ts'
 import { dropBody } from '../http/replies.ts'
 import { DavCall, type Services, sendXml } from './call.ts'
 import { DeadProperties } from './dead-properties.ts'
@@ -144,18 +145,12 @@ async function authenticate(peer: LocalPeer, logins: FailedLogins, request: Inco
   const user = credentials.slice(0, Math.max(0, colon))
   const secret = credentials.slice(colon + 1)
 
-  const id = idOf(secret)
-  const waitMs = logins.waitMs(request, id)
-  if (waitMs > 0)
-    throw new Refusal(429, 'too many failed logins; try again later', {
-      headers: { 'retry-after': Math.ceil(waitMs / 1000) },
-    })
+  const grant = await logins.lookUp(request, idOf(secret), () => peer.keys.bySecret(secret))
+  if (grant && (user === grant.id || user === grant.name)) return grant
 
-  const grant = await peer.keys.bySecret(secret)
-  const isAccepted = grant !== undefined && (user === grant.id || user === grant.name)
-  logins.note(request, id, isAccepted)
-  if (!isAccepted) throw unauthorized()
-  return grant
+  const waitSeconds = logins.fail(request)
+  if (waitSeconds === 0) throw unauthorized()
+  throw new Refusal(429, 'too many failed logins; try again later', { headers: { 'retry-after': waitSeconds } })
 }
 
 function unauthorized(): Refusal {

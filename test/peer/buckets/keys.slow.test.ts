@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import test from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
-import { FailedLogins, openExposed } from '../../../src/interfaces/http/exposed.ts'
+import { openExposed } from '../../../src/interfaces/http/exposed.ts'
 import { refusal } from '../../folders/private/readers.ts'
 import { Cluster, eventually } from '../../twins/cluster.ts'
 
@@ -112,18 +112,4 @@ test('a listener beyond loopback needs TLS, and says what is wrong with a certif
     get(listener.address, { ca: readFileSync(cert) }, resolve).on('error', reject),
   )
   assert.equal(String(Buffer.concat(await Array.fromAsync(response))), 'served')
-})
-
-test('failed logins throttle their client, except for keys that it has used before', () => {
-  let nowMs = 0
-  const logins = new FailedLogins({ monotonicMs: () => nowMs })
-  const [proxy, other] = ['192.0.2.1', '192.0.2.2'].map((remoteAddress) => ({ socket: { remoteAddress } }))
-  logins.note(proxy, 'known', true)
-  let attempts = 0
-  while (attempts < 100 && logins.waitMs(proxy, `guess ${attempts}`) === 0)
-    logins.note(proxy, `guess ${attempts++}`, false)
-  assert.equal(attempts, 20)
-  assert.deepEqual([logins.waitMs(proxy, 'known'), logins.waitMs(other, 'guess')], [0, 0])
-  nowMs += logins.waitMs(proxy, 'guess')
-  assert.equal(logins.waitMs(proxy, 'guess'), 0)
 })

@@ -14,7 +14,7 @@ import { describeError, NodeError } from '../../../peer/home/errors.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { serveOperations } from '../answers.ts'
 import { eventsPath, serveEvents } from '../events.ts'
-import { FailedLogins } from '../exposed.ts'
+import { FailedLogins } from '../failed-logins.ts'
 import { isFileRequest, serveFiles } from '../files.ts'
 import { servePageFiles } from '../page.ts'
 import { asRequestError } from '../replies.ts'
@@ -94,13 +94,11 @@ class Gate {
 
   async pair(request: FastifyRequest, reply: FastifyReply): Promise<object> {
     const { code } = (request.body ?? {}) as { code?: unknown }
-    this.#requireNotThrottled(request, reply, '')
 
     const { id } = await this.#devices.redeem(typeof code === 'string' ? code : '').catch((error: unknown) => {
-      this.#failedLogins.note(request.raw, '', false)
+      this.#countFailure(request, reply)
       throw error
     })
-    this.#failedLogins.note(request.raw, id, true)
 
     return this.#issueCredentials(reply, await this.#admitDevice(id, request, reply))
   }
@@ -123,10 +121,10 @@ class Gate {
     const secret = this.#devices.secretOf(claim.id)
     if (!secret) throw notPaired()
 
-    this.#requireNotThrottled(request, reply, claim.id)
-    const isValid = claim.holds(secret)
-    this.#failedLogins.note(request.raw, claim.id, isValid)
-    if (!isValid) throw new NodeError('TOKEN_INVALID', 'the credentials of this device are wrong; load the page again')
+    if (!claim.holds(secret)) {
+      this.#countFailure(request, reply)
+      throw new NodeError('TOKEN_INVALID', 'the credentials of this device are wrong; load the page again')
+    }
 
     return await this.#admitDevice(claim.id, request, reply)
   }
@@ -160,8 +158,9 @@ class Gate {
     return { pass, device: { name, isReadOnly } }
   }
 
-  #requireNotThrottled(request: FastifyRequest, reply: FastifyReply, id: string): void {
-    const waitSeconds = Math.ceil(this.#failedLogins.waitMs(request.raw, id) / 1_000)
+  /** Throws LOGINS_LIMITED if the client has failed too often. */
+  #countFailure(request: FastifyRequest, reply: FastifyReply): void {
+    const waitSeconds = this.#failedLogins.fail(request.raw)
     if (waitSeconds === 0) return
 
     void reply.header('retry-after', waitSeconds)
