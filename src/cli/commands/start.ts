@@ -9,8 +9,9 @@ import { adjustableLog, type LogForm, lineLog, logForms } from '../../base/log.t
 import { Scope } from '../../base/scope.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../interfaces/gateway/server.ts'
+import { Drain } from '../../interfaces/http/drain.ts'
 import { openProtocols } from '../../interfaces/servers/protocols.ts'
-import { openHubIndex, openServers } from '../../interfaces/servers/servers.ts'
+import { openHubIndex, openServers, type ServersDeps } from '../../interfaces/servers/servers.ts'
 import { publicBootstrapHint } from '../../peer/home/bootstrap.ts'
 import { type Config, keepFlags, parseSetting, showSetting } from '../../peer/home/config.ts'
 import { settingsIn, variableOf } from '../../peer/home/config-environment.ts'
@@ -185,7 +186,8 @@ async function start(
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
 
   await using scope = new Scope()
-  const deps = { peer, home, log, scope }
+  const drain = new Drain(systemClock)
+  const deps = { peer, home, log, scope, drain }
   // Open these listeners before saving the flags, so that an address that does not work is not saved.
   const protocols = await openProtocols(deps, peer.settings, overrides)
   await saveFlags(context, flags, peer)
@@ -219,7 +221,7 @@ async function start(
   scope.defer(followNames(output, peer))
   // All modules are loaded now, so the compiled code can be cached.
   loaded()
-  await runUntilStopped({ output, signal }, peer)
+  await runUntilStopped({ output, signal }, deps)
 }
 
 /** Who the peer is, and where it listens. */
@@ -285,7 +287,10 @@ async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer
   }
 }
 
-async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'signal'>, peer: LocalPeer): Promise<void> {
+async function runUntilStopped(
+  { output, signal }: Pick<Context, 'output' | 'signal'>,
+  { peer, drain }: ServersDeps,
+): Promise<void> {
   // The signal may have been aborted while the peer was starting.
   const aborted = new Promise<void>((resolve) => {
     if (signal.aborted) resolve()
@@ -305,6 +310,8 @@ async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'sig
   })
 
   if (failure) throw failure
+  await drain.finish()
+
   // A requested stop is a success. An expired `--timeout` is reported as an error, as in every other command.
   if (isTimedOut) throw signal.reason
 }

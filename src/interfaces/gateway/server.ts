@@ -12,6 +12,7 @@ import { BaseError } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
 import { times } from '../../core/times.ts'
 import type { Listen, Listening } from '../../peer/links/home-listener.ts'
+import type { Drain } from '../http/drain.ts'
 import { listen } from '../http/listen.ts'
 import { abortOnDisconnect, drained, writeAndFlush } from '../http/replies.ts'
 import { ConcurrencyLimiter, limitBody, shareConnections } from '../http/request-rate.ts'
@@ -43,6 +44,7 @@ export interface Gateway extends AsyncDisposable {
 
 export interface GatewayDeps extends AnswerDeps, Pick<LinkPagesDeps, 'links' | 'thumbnails'> {
   clock: Clock
+  drain?: Drain
 }
 
 export interface GatewayOptions extends AnswerOptions {
@@ -96,12 +98,13 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
 
   server.on('request', admitAndRespond)
   if (network === 'open') answerTunnels(server)
+  deps.drain?.watch(server)
 
   return {
     ...(await listenOn(server, { host, port, what: 'the gateway', flag: '--gateway' })),
     showsContent: showsContent(options),
     answerLink,
-    listenAtHome: (hostPort, admits) => listenAtHome(hostPort, admits, answerLink),
+    listenAtHome: (hostPort, admits) => listenAtHome(hostPort, admits, answerLink, deps.drain),
   }
 }
 
@@ -109,6 +112,7 @@ function listenAtHome(
   hostPort: string,
   admits: (ip: string) => boolean,
   answerLink: Gateway['answerLink'],
+  drain: Drain | undefined,
 ): Promise<Listening> {
   // Split at the colon before the port, since an IPv6 host has colons too.
   const [host = '', port] = hostPort.split(/:(?=\d+$)/)
@@ -117,6 +121,7 @@ function listenAtHome(
     const ip = (socket.remoteAddress ?? '').replace(/^::ffff:/, '')
     if (!admits(ip)) socket.destroy()
   })
+  drain?.watch(server)
 
   return listenOn(server, { host, port: Number(port), what: 'links', flag: commands.configLinksHome() })
 }

@@ -14,6 +14,7 @@ import { describeError, NodeError } from '../../peer/home/errors.ts'
 import { askZoneWarning } from '../../peer/home/zone-warnings.ts'
 import { faultOf } from '../../peer/http-client/check.ts'
 import { Backlog } from './backlog.ts'
+import { markEndless } from './drain.ts'
 import type { Route } from './legacy.ts'
 import { httpLimits, httpTimes } from './limits.ts'
 import { abortOnDisconnect, accepts, drained, dropBody } from './replies.ts'
@@ -74,7 +75,8 @@ export function serveOperations(
     const gone = abortOnDisconnect(reply.raw, 'the caller went away')
     try {
       const isMeantToWait = operation.gives === 'watch' || operation.path === 'wait'
-      if (!isMeantToWait) backlog.admit(reply.raw)
+      if (isMeantToWait) markEndless(reply.raw)
+      else backlog.admit(reply.raw)
 
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `send the content in the request body, as ${octets}`)

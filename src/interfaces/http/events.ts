@@ -3,6 +3,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Peer } from '../../api/operations.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { markEndless } from './drain.ts'
 import { httpLimits } from './limits.ts'
 import { drained } from './replies.ts'
 
@@ -23,6 +24,7 @@ export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequ
     const peer = peerFor(request)
     const gone = new AbortController()
     const { raw } = reply.hijack()
+    markEndless(raw)
     raw.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the page was closed')))
 
     openStreamCount++

@@ -11,6 +11,7 @@ import { type Certificate, readCertificate } from '../../peer/home/certificate.t
 import type { Config } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { Admission } from './admission.ts'
+import type { Drain } from './drain.ts'
 import { listen } from './listen.ts'
 
 const exposedLimits = {
@@ -39,6 +40,7 @@ export interface ExposedOptions {
   what: string
   flag: string
   settings: Pick<Config, 'tls.cert' | 'tls.key' | 'insecure'>
+  drain?: Drain | undefined
   clock: Clock
   log: Log
 }
@@ -69,6 +71,7 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
   const admission = new Admission(server, clock)
   const admit: Handler = (request, response) => admission.admit(request, response, () => handler(request, response))
   server.on('request', admit).on('checkContinue', admit)
+  options.drain?.watch(server)
 
   const listening = (where: { host: string; port: number }): Promise<void> =>
     new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))

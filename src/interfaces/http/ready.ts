@@ -1,9 +1,12 @@
 // `GET /ready`, the probe for load balancers. It needs no credentials.
-import type { FastifyInstance } from 'fastify'
 
-export function serveReady(app: FastifyInstance, ask: () => { ready: boolean }): void {
+import type { FastifyInstance } from 'fastify'
+import type { Drain } from './drain.ts'
+
+export function serveReady(app: FastifyInstance, ask: () => { ready: boolean }, drain: Drain | undefined): void {
   app.get('/ready', async (_request, reply) => {
-    const answer = ask()
+    drain?.noteProbe()
+    const answer = drain?.hasBegun ? { ready: false, reason: 'stopping' } : ask()
 
     return await reply
       .status(answer.ready ? 200 : 503)

@@ -13,6 +13,7 @@ import type { RoutingIndex } from '../../core/routing-index.ts'
 import { times } from '../../core/times.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import { webLimits } from '../../peer/links/web-protocol.ts'
+import type { Drain } from './drain.ts'
 import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
 import { ConcurrencyLimiter, isLoopbackClient, limitBody, RequestRate, shareConnections } from './request-rate.ts'
@@ -46,6 +47,7 @@ interface RoutingServerDeps {
   index: RoutingIndex
   clock: Clock
   forwardVisit?: ForwardVisit
+  drain?: Drain
 }
 
 /** Starts a hub's routing server. Throws NodeError API_FAILED. */
@@ -72,6 +74,8 @@ export async function openRoutingServer(
   answerFailures(app)
 
   routeRouting(app, deps, { hubs: false })
+  deps.drain?.watch(app.server)
+
   const boundPort = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
   return { address: `http://${host}:${boundPort}`, port: boundPort, [Symbol.asyncDispose]: async () => app.close() }
 }

@@ -11,6 +11,7 @@ import type { RoutingIndex } from '../../core/routing-index.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
 import { serveOperations } from './answers.ts'
+import type { Drain } from './drain.ts'
 import { serveEvents } from './events.ts'
 import { isFileRequest, serveFiles } from './files.ts'
 import { ForeignProtocols, foreignRootOf } from './foreign.ts'
@@ -41,6 +42,7 @@ export interface ApiServerOptions {
   version: string
   /** Answers `/ready`. If absent, that route is not served. */
   ready?: () => { ready: boolean }
+  drain?: Drain
   /** The data source of `/routing/v1`. Without it, those routes are not served. */
   index?: RoutingIndex
   /** The login links and sessions of the web page. If absent, the page is not served. */
@@ -74,6 +76,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   })
 
   addRoutes(app, peer, { ...options, hosts })
+  options.drain?.watch(app.server)
 
   const { host } = options
   const everyAddress = host === '[::1]' || host === '::1' ? '::' : '0.0.0.0'
@@ -103,7 +106,7 @@ function addRoutes(app: FastifyInstance, peer: Peer, options: ApiServerOptions &
   serveEvents(app, () => peer)
   serveFiles(app, () => peer)
 
-  if (options.ready) serveReady(app, options.ready)
+  if (options.ready) serveReady(app, options.ready, options.drain)
   if (options.page) servePage(app, options.page)
   if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
 }

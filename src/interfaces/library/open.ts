@@ -1,6 +1,7 @@
 // Opens and closes a peer inside an application, with the listeners that the application's options ask for. Listeners
 // that are set only in config.json are opened by `potluck start`, and not here.
-import { stayAwake } from '../../base/clock.ts'
+
+import { stayAwake, systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
@@ -8,6 +9,7 @@ import { type Config, parseSetting } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { openPeer } from '../../peer/operations/open.ts'
+import { Drain } from '../http/drain.ts'
 import { openProtocol, openProtocols } from '../servers/protocols.ts'
 import { openHubIndex, openServers, type ServersDeps } from '../servers/servers.ts'
 import { Calls, onAbort, signalFrom } from './calls.ts'
@@ -24,6 +26,7 @@ interface Opened {
   local: LocalPeer
   calls: Calls
   scope: Scope
+  drain: Drain
 }
 
 /** Keyed by the peer's `identity` function, so that a proxy or a shallow copy of the peer is found too. */
@@ -50,21 +53,22 @@ export async function open(options: Options): Promise<Peer> {
   const hasDesktop = flags['alerts.desktop'] === true
 
   const local = resources.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
-  await openListeners({ peer: local, home, log, scope: resources }, givenSettings)
+  const drain = new Drain(systemClock)
+  await openListeners({ peer: local, home, log, scope: resources, drain }, givenSettings)
   signal.throwIfAborted()
 
-  return handOver({ local, calls: new Calls(), scope: resources.move() }, log)
+  return handOver({ local, calls: new Calls(), scope: resources.move(), drain }, log)
 }
 
 /** Builds the application's peer object, and connects every way in which the peer can end to `close`. */
 function handOver(parts: Opened, log: Log): Peer {
-  const { local, calls, scope } = parts
+  const { local, calls, scope, drain } = parts
 
   const close = (): Promise<void> => {
     calls.close(new NodeError('STOPPING', 'the peer is closed', { retryable: true }))
 
     // Keep the process running until everything has closed.
-    const closed = scope.close()
+    const closed = drain.finish().then(() => scope.close())
     const allowExit = stayAwake()
     return closed.finally(allowExit)
   }
@@ -96,7 +100,7 @@ export function partsOf(peer: unknown): Opened {
 }
 
 export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: Options): Promise<Listener> {
-  const { local, calls, scope } = partsOf(peer)
+  const { local, calls, scope, drain } = partsOf(peer)
   calls.requireOpen()
 
   const caller = protocol === 's3' ? 'serveS3' : 'serveWebdav'
@@ -110,7 +114,7 @@ export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: O
 
   // The listener closes again if the peer was closed meanwhile. Otherwise it closes with the peer, or when disposed of.
   await using resources = new Scope()
-  const listener = resources.use(await openProtocol(protocol, local, { address, log: logFrom(options.log) }))
+  const listener = resources.use(await openProtocol(protocol, local, { address, log: logFrom(options.log), drain }))
   calls.requireOpen()
 
   const listenerScope = scope.use(resources.move())

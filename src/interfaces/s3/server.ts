@@ -8,6 +8,7 @@ import type { Channel } from '../../core/ports.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { Backlog } from '../http/backlog.ts'
+import type { Drain } from '../http/drain.ts'
 import { type Exposed, type Handler, openExposed } from '../http/exposed.ts'
 import { FailedLogins } from '../http/failed-logins.ts'
 import { abortOnDisconnect, dropBody } from '../http/replies.ts'
@@ -27,6 +28,7 @@ export interface S3Options {
   address: string
   log?: Log
   clock?: Clock
+  drain?: Drain
 }
 
 interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
@@ -41,7 +43,7 @@ interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
 /** Throws CONFIG_INVALID and API_FAILED. */
 export async function openS3(
   peer: Pick<LocalPeer, 'keys' | 'served' | 'uploads' | 'settings'>,
-  { address, log = silentLog, clock = systemClock }: S3Options,
+  { address, log = silentLog, clock = systemClock, drain }: S3Options,
 ): Promise<Exposed> {
   const { keys, served, uploads, settings } = peer
   const addressing = new Addressing(() => peer.settings)
@@ -60,9 +62,9 @@ export async function openS3(
   const handler: Handler = (incoming, response) => {
     handleHttp(deps, incoming, response).catch(() => response.destroy())
   }
-  const exposed = await openExposed(handler, { address, what: 'S3', flag: '--s3', settings, clock, log })
+  const exposed = await openExposed(handler, { address, what: 'S3', flag: '--s3', settings, drain, clock, log })
 
-  const serveRelayed = relayedRequestServer(deps)
+  const serveRelayed = relayedRequestServer(deps, drain)
   served.uploadHosts.servers.add(serveRelayed)
 
   return {
@@ -75,15 +77,16 @@ export async function openS3(
 }
 
 /** An unfinished upload exists on one member only, to which the others relay the requests about it. */
-function relayedRequestServer(deps: ServerDeps): (channel: Channel) => Promise<void> {
-  return (channel) => {
+function relayedRequestServer(deps: ServerDeps, drain: Drain | undefined): (channel: Channel) => Promise<void> {
+  return async (channel) => {
+    using _running = drain?.hold()
     const answerOrFailure = (request: S3Request, wire: AsyncIterable<Buffer>): Promise<Reply> =>
       answerAsHost(deps, request, wire, channel).catch((error: unknown) => {
         channel.gone.throwIfAborted()
         return failureReply(deps, request.method, error)
       })
 
-    return answerRelayed(channel, deps.clock, answerOrFailure)
+    await answerRelayed(channel, deps.clock, answerOrFailure)
   }
 }
 

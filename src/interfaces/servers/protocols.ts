@@ -1,11 +1,13 @@
 // Opens the listeners for access keys that the settings ask for: S3, WebDAV and the remote API. Each adapter is loaded
 // only if it is needed.
+
 import * as commands from '../../advice/commands.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Config } from '../../peer/home/config.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import type { Drain } from '../http/drain.ts'
 
 const adapters = {
   s3: { what: 'S3', load: async () => (await import('../s3/server.ts')).openS3 },
@@ -23,7 +25,7 @@ function addressIn(settings: Partial<Config>, protocol: Protocol): string | unde
 export async function openProtocol(
   protocol: Protocol,
   peer: LocalPeer,
-  options: { address: string; log: Log },
+  options: { address: string; log: Log; drain: Drain },
 ): Promise<{ address: string } & AsyncDisposable> {
   const open = await adapters[protocol].load()
   return await open(peer, options)
@@ -34,7 +36,7 @@ export async function openProtocol(
  * the peer only warns and keeps running, because other members depend on its copies.
  */
 export async function openProtocols(
-  { peer, log, scope }: { peer: LocalPeer; log: Log; scope: Scope },
+  { peer, log, scope, drain }: { peer: LocalPeer; log: Log; scope: Scope; drain: Drain },
   wanted: Partial<Config>,
   flags: Partial<Config>,
 ): Promise<{ addresses: Addresses; lines: string[] }> {
@@ -48,7 +50,7 @@ export async function openProtocols(
 
     const keyCreate = protocol === 'remoteApi' ? commands.keyCreateForApi : commands.keyCreate
     try {
-      const listener = scope.use(await openProtocol(protocol, peer, { address, log }))
+      const listener = scope.use(await openProtocol(protocol, peer, { address, log, drain }))
       addresses[protocol] = listener.address
       lines.push(`${what} at ${listener.address}; '${keyCreate('NAME')}' makes the credentials`)
     } catch (error) {

@@ -15,6 +15,7 @@ import { version } from '../../peer/home/version.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import type { Gateway } from '../gateway/server.ts'
 import { serveDevices } from '../http/devices/serve.ts'
+import type { Drain } from '../http/drain.ts'
 import type { ApiServer } from '../http/server.ts'
 import { answerVisits, forwardVisits, offerLinks } from './web-links.ts'
 
@@ -24,6 +25,8 @@ export interface ServersDeps {
   log: Log
   /** Closes the listeners. */
   scope: Scope
+  /** Counts the listeners' requests. Finish it before closing `scope`. */
+  drain: Drain
 }
 
 type Wanted = Partial<Pick<Config, 'api' | 'api.published' | 'gateway' | 'links.home'>>
@@ -51,7 +54,7 @@ export async function openServers(
   }
 
   scope.defer(answerVisits(peer))
-  await serveDevices(peer)
+  await serveDevices(peer, deps.drain)
 
   if (api) {
     await home.writeApi({ address: api.address, token, pid: process.pid })
@@ -65,13 +68,13 @@ export async function openServers(
  * Serves a hub's routing API and web links, announces its port to connected peers, and returns its URL. Throws
  * API_FAILED.
  */
-export async function openHubIndex({ peer, log, scope }: ServersDeps): Promise<string> {
+export async function openHubIndex({ peer, log, scope, drain }: ServersDeps): Promise<string> {
   const { openRoutingServer } = await import('../http/routing-server.ts')
   const index = peer.routing
   const { routing, proxies } = peer.settings
   const server = scope.use(
     await openRoutingServer(
-      { index, clock: systemClock, forwardVisit: forwardVisits(peer) },
+      { index, clock: systemClock, forwardVisit: forwardVisits(peer), drain },
       { ...hostPort(routing), proxies: new Proxies(proxies, log) },
     ),
   )
@@ -85,7 +88,7 @@ export async function openHubIndex({ peer, log, scope }: ServersDeps): Promise<s
 }
 
 async function openApi(
-  { peer, home, scope }: ServersDeps,
+  { peer, home, scope, drain }: ServersDeps,
   address: string,
   token: string,
   published: boolean,
@@ -107,6 +110,7 @@ async function openApi(
     page: { links: peer.page, sessions },
     rpc: peer.rpc,
     ready: () => peer.ready(),
+    drain,
     hosts: () => peer.settings,
   }
   const server = scope.use(await openApiServer(peer, options))
@@ -116,7 +120,7 @@ async function openApi(
 }
 
 async function openGateway(
-  { peer, log, scope }: ServersDeps,
+  { peer, log, scope, drain }: ServersDeps,
   address: string,
   token: string,
 ): Promise<Gateway | undefined> {
@@ -133,7 +137,9 @@ async function openGateway(
         return peer.settings.network
       },
     }
-    const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, options))
+    const gateway = scope.use(
+      await openGateway({ reading, routing, links, thumbnails, drain, clock: systemClock }, options),
+    )
 
     // Tell the links at which address they open.
     peer.opening.servedAt(gateway.address)

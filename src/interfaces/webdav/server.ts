@@ -8,6 +8,7 @@ import { systemRandom } from '../../base/random.ts'
 import { type Grant, idOf } from '../../peer/access-keys/record.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { Backlog } from '../http/backlog.ts'
+import type { Drain } from '../http/drain.ts'
 import { type Exposed, openExposed } from '../http/exposed.ts'
 import { FailedLogins } from '../http/failed-logins.ts'
 import { dropBody } from '../http/replies.ts'
@@ -29,6 +30,7 @@ export interface WebdavOptions {
   /** Gets internal errors. */
   log?: Log
   clock?: Clock
+  drain?: Drain
 }
 
 interface ServerDeps {
@@ -74,9 +76,9 @@ const finderMarkers = new Set(['.metadata_never_index', '.ql_disablethumbnails']
 /** Throws CONFIG_INVALID and API_FAILED. */
 export function openWebdav(
   peer: LocalPeer,
-  { address, log = silentLog, clock = systemClock }: WebdavOptions,
+  { address, log = silentLog, clock = systemClock, drain }: WebdavOptions,
 ): Promise<Exposed> {
-  const { served } = peer
+  const { served, settings } = peer
   const services: Services = {
     served,
     clock,
@@ -89,7 +91,7 @@ export function openWebdav(
   const handler = (request: IncomingMessage, response: ServerResponse): void => {
     respond(deps, request, response).catch(() => response.destroy())
   }
-  return openExposed(handler, { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings, clock, log })
+  return openExposed(handler, { address, what: 'WebDAV', flag: '--webdav', settings, drain, clock, log })
 }
 
 /** Answers a request, and turns any failure into a refusal. */

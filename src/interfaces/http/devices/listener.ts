@@ -1,4 +1,5 @@
 // The HTTPS listener for paired devices: its port, its certificate, and the addresses at which it answers.
+
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { isIPv6, type Server } from 'node:net'
@@ -12,6 +13,7 @@ import type { DeviceListener, ListenerRequest, Reach } from '../../../peer/devic
 import type { Config } from '../../../peer/home/config.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import type { Drain } from '../drain.ts'
 import { limitServer } from '../exposed.ts'
 import { httpLimits } from '../limits.ts'
 import { noSchemas } from '../listen.ts'
@@ -22,7 +24,11 @@ import { routeDevices } from './routes.ts'
 const freePorts = { first: 20_000, count: 12_000, tries: 20 }
 
 /** Throws API_FAILED, CONFIG_INVALID and HOME_INVALID. */
-export async function openDeviceListener(peer: LocalPeer, request: ListenerRequest): Promise<DeviceListener> {
+export async function openDeviceListener(
+  peer: LocalPeer,
+  request: ListenerRequest,
+  drain?: Drain,
+): Promise<DeviceListener> {
   const { home, log } = request
   // Split at the colon before the port, since an IPv6 host has colons too.
   const [configuredHost = '', configuredPort] = peer.settings.devices.split(/:(?=\d+$)/)
@@ -49,6 +55,8 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
     log,
     isOwnHost: (name, request) => isOwnHost(name, request, { boundHost, certificate, settings: peer.settings }),
   })
+
+  drain?.watch(secure.server)
 
   const close = closerOf(secure.server)
   const port = await listenOnOne(app, boundHost, portsToTry(Number(configuredPort), request))

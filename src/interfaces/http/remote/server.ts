@@ -10,6 +10,7 @@ import { version } from '../../../peer/home/version.ts'
 import type { Caller } from '../../../peer/kubo/deps.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { serveOperations } from '../answers.ts'
+import type { Drain } from '../drain.ts'
 import { type Exposed, openExposed } from '../exposed.ts'
 import { httpLimits } from '../limits.ts'
 import { noSchemas } from '../listen.ts'
@@ -28,7 +29,7 @@ const watchKeepAliveMs = 60_000
 /** Throws CONFIG_INVALID and API_FAILED. */
 export async function openRemoteApi(
   peer: LocalPeer,
-  { address, log }: { address: string; log: Log },
+  { address, log, drain }: { address: string; log: Log; drain?: Drain },
 ): Promise<Exposed> {
   const app = Fastify({ bodyLimit: httpLimits.apiBodyBytesMax, schemaController: noSchemas })
   app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
@@ -37,7 +38,7 @@ export async function openRemoteApi(
   const callers = guard(app, peer)
 
   app.get('/health', async () => ({ ok: true }))
-  serveReady(app, () => peer.ready())
+  serveReady(app, () => peer.ready(), drain)
   serveMetrics(app, peer)
 
   const description = 'The remote API of a cluster. The bearer token is the secret of an access key.'
@@ -58,7 +59,8 @@ export async function openRemoteApi(
   await app.ready()
 
   const naming = { what: 'the remote API', flag: commands.config('api.remote') }
-  return await openExposed(app.routing, { address, ...naming, settings: peer.settings, clock: systemClock, log })
+  const { settings } = peer
+  return await openExposed(app.routing, { address, ...naming, settings, drain, clock: systemClock, log })
 }
 
 /** Authenticates every request but the probes, and returns where it records the callers. */
