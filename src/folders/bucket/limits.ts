@@ -21,6 +21,8 @@ export const bucketLimits = {
    * content, so only the last one is needed. They are not purged at once because each purge leaves a marker in the row.
    */
   revisionsKept: 4,
+  /** How many of a key's latest versions are searched for the result of a write that its client repeats. */
+  recentVersions: 100,
   /** Clients empty a bucket from the newest version to the oldest. Deletions within this time are undone together. */
   undoneTogetherMs: 600_000,
   /**

@@ -13,6 +13,8 @@ import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { State } from '../map/types.ts'
 import type { DraftPut } from '../state/draft.ts'
+import { hasReceipt } from './receipts.ts'
+import type { Register } from './register.ts'
 
 export interface Change {
   /** The object key. Changes with the same key are committed one after another. */
@@ -26,6 +28,8 @@ export interface Change {
    * counter `era` has this value. The sender can thus withdraw the write by raising that counter.
    */
   forwarded?: { ticket: Uint8Array; era: number } | undefined
+  /** The call ID of a conditional deletion. If the register lists it already, the change succeeds without effect. */
+  receipt?: Uint8Array | undefined
 }
 
 /** The refusal of a forwarded write. Unlike other errors, it guarantees that the write never takes effect. */
@@ -49,15 +53,21 @@ export interface PendingChange {
 }
 
 /** Returns the puts of all changes for the state `base`, and sets each change's `refusal` and `isIdle`. */
-export async function decideAll(batch: readonly PendingChange[], base: State, era: number): Promise<DraftPut[]> {
+export async function decideAll(
+  batch: readonly PendingChange[],
+  base: State,
+  { era, receipts }: Register,
+): Promise<DraftPut[]> {
   const puts: DraftPut[] = []
   for (const pending of batch) {
     pending.refusal = undefined
     pending.isIdle = true
 
-    const { forwarded } = pending.change
+    const { forwarded, receipt } = pending.change
     try {
       if (forwarded && forwarded.era !== era) throw new DeclinedWrite()
+      if (receipt && hasReceipt(receipts, receipt)) continue
+
       const changePuts = await pending.change.decide(base)
       puts.push(...changePuts)
       pending.isIdle = changePuts.length === 0

@@ -217,6 +217,7 @@ export class Committer {
       keys: changes.map(({ change }) => change.key),
       manifests: stagedParts.flatMap(({ manifests }) => manifests),
       tickets: forwardedTicketsOf(changes),
+      receipts: changes.flatMap(({ change, isIdle }) => (change.receipt && !isIdle ? [change.receipt] : [])),
     }
 
     const adopt = lazy(() => this.#blocks.adopt(draft, stagedParts))

@@ -16,14 +16,14 @@ export type Drafted = Draft & { unflushed: BlockWriter; store: () => Promise<unk
 export async function draftBatch(
   folder: OpenFolder,
   batch: readonly PendingChange[],
-  { era }: Register,
+  register: Register,
   unflushed: BlockWriter,
   signal: AbortSignal,
 ): Promise<Drafted> {
   const { state, replication } = folder
 
   const decide = async (base: State): Promise<DraftPut[]> => {
-    const puts = await decideAll(batch, base, era)
+    const puts = await decideAll(batch, base, register)
     for (const { change, refusal } of batch) {
       if (change.content?.block && !refusal) await unflushed.put(change.content.block)
     }

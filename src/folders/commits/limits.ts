@@ -50,6 +50,9 @@ export const commitLimits = {
   /** How many forwarded writes the register remembers, and the size of their random IDs. */
   ticketsMax: 64,
   ticketBytes: 8,
+  /** How many conditional deletions the register remembers (one request can have 1,000), and the size of each. */
+  receiptsMax: 1_024,
+  receiptBytes: 6,
   /** The largest object that counts as a backup program's lock file. A lock file of restic has about 150 bytes. */
   lockBytesMax: 1_024,
   /** With this much free space, the last measurement is reused: so much is unlikely to be used up within `roomMs`. */
@@ -69,6 +72,8 @@ export const commitTimes = {
   secondCopy: { leastMs: 1_000, mostMs: 5_000 },
   /** How long the preferred member may take to commit a forwarded write. */
   forwardMs: 10_000,
+  /** How long the register remembers conditional deletions after the last one. Clients give up retrying sooner. */
+  receiptsMs: 900_000,
   /** How long a member is skipped after it was too slow to take a second copy, or did not take a forwarded write. */
   slowMs: 10_000,
   /** How long a read without a majority may take to merge the last commits. */

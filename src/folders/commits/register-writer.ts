@@ -18,6 +18,7 @@ import type { CommitterDeps } from './committer-deps.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { type OrderedView, unavailable } from './ordered-view.ts'
 import type { Preference } from './preference.ts'
+import { withReceipts } from './receipts.ts'
 import {
   type Commit,
   manifestsIn,
@@ -211,7 +212,8 @@ export class RegisterWriter {
     while (mayFollow(read.register, commit)) {
       const register = withCommit(withoutSettled(read.register, this.#settledIds), commit)
       const preferred = this.#parts.preference.next(read.register, commit.tickets)
-      const named = { ...register, preferred, name: isPrivateId(id) ? undefined : name }
+      const receipts = withReceipts(read.register.receipts, commit.receipts, this.#deps.clock.nowMs())
+      const named = { ...register, preferred, receipts, name: isPrivateId(id) ? undefined : name }
       const written = await this.#write({ ...read, register: named }, options)
 
       this.#cache = undefined

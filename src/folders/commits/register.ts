@@ -23,6 +23,7 @@ import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import type { Vector } from '../map/types.ts'
 import { commitLimits } from './limits.ts'
+import { receiptsShape } from './receipts.ts'
 
 const { writersMax, recentMax, changesMax, keyBytes, stagedMax, manifestsMax } = commitLimits
 
@@ -61,6 +62,8 @@ const registerShape = map('register', {
   writers: list('list of writers', positionShape, limits.membersMax),
   /** The member to which writes are forwarded, and the latest such writes. A member before 0.6.0 drops this field. */
   preferred: maybe(row('member', { peer: peerId, tickets: list('list of tickets', ticket, commitLimits.ticketsMax) })),
+  /** The latest conditional deletions. A member before 0.7.0 drops this field. */
+  receipts: maybe(receiptsShape),
 })
 export type Register = TypeOf<typeof registerShape>
 
@@ -68,7 +71,13 @@ export const registers = message(registerShape, {
   bytesMax: limits.recordValueBytesMax,
   refuse: (what) => new FoldersError('FOLDER_INVALID', `the record of a folder's commits has ${what}`),
 })
-export const emptyRegister: Register = { name: undefined, era: 0, writers: [], preferred: undefined }
+export const emptyRegister: Register = {
+  name: undefined,
+  era: 0,
+  writers: [],
+  preferred: undefined,
+  receipts: undefined,
+}
 export const registerPrefix = 'commit/'
 
 export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
@@ -79,6 +88,8 @@ export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
   keys: readonly string[]
   manifests: readonly CID[]
   tickets: readonly Uint8Array[]
+  /** The call IDs of the commit's conditional deletions. */
+  receipts: readonly Uint8Array[]
 }
 
 /** A pseudo-key for the bucket's settings, on which every commit depends. No object has this key. */

@@ -27,7 +27,7 @@ const refuse = (what: string): Error => new S3Error('InternalError', `stored S3 
 export const headersShape = flat('headers', { name: text('name', bytesMax), value: text('value', bytesMax) }, bytesMax)
 export const checksumShape = row('checksum', { algorithm: word('algorithm', algorithms), digest: bytes('digest', 32) })
 
-const attributesShape = row('attributes', {
+const attributeFields = {
   format: word('format', ['s3']),
   /** The MD5 of the content or, for a multipart upload, of the parts' MD5s. */
   md5: exactBytes('MD5', 16),
@@ -48,15 +48,21 @@ const attributesShape = row('attributes', {
       digests: maybe(bytes('part checksums', bytesMax)),
     }),
   ),
-})
+}
+const attributesShape = row('attributes', attributeFields)
 const storedAttributes = message(attributesShape, { bytesMax, refuse })
 
-export type Attributes = Omit<TypeOf<typeof attributesShape>, 'format'>
+/** Only a conditional write adds this field, so all others store the same bytes as releases before 0.7.0. */
+const callId = maybe(exactBytes('call ID', s3Limits.callIdBytes))
+const withCallId = message(row('attributes', { ...attributeFields, callId }), { bytesMax, refuse })
+
+export type Attributes = Omit<TypeOf<typeof attributesShape>, 'format'> & { callId?: Uint8Array | undefined }
 export type StoredHeaders = Attributes['headers']
 
 export function encodeAttributes(attributes: Attributes): Uint8Array {
   const value = { format: 's3', ...attributes } as const
-  const { multipart } = attributes
+  const { multipart, callId } = attributes
+  if (callId) return withCallId.encode({ ...value, callId })
   if (!multipart?.runs || encodedSize(attributesShape, value) <= bytesMax) return storedAttributes.encode(value)
 
   // Too large. Try again without the parts' checksums, and if those are gone already, without the parts' sizes.
@@ -70,7 +76,7 @@ export function attributesOf({
   mtimeMs,
 }: Pick<ObjectInfo, 'extension' | 'cid' | 'mtimeMs'>): Attributes {
   try {
-    const attributes = extension && storedAttributes.decode(extension)
+    const attributes = extension && withCallId.decode(extension)
     if (attributes?.headers.every(isValidHeader))
       return { ...attributes, headers: withTime(attributes.headers, mtimeMs) }
   } catch {

@@ -8,12 +8,15 @@ import { preconditionFailed, type WriteCheck, wholeSeconds, writeCheck } from '.
 import { exactText, fields, malformedXml, readDocument, resultDocument, textsOf } from './documents.ts'
 import { notImplemented, s3ErrorOf } from './errors.ts'
 import { s3Limits } from './limits.ts'
+import { callIdOf } from './repeats.ts'
 import { checkedKey, wholeNumber } from './request.ts'
 import { asksToBypass, versionHeaders, versionIdOf } from './versions.ts'
 
 interface Deletion {
   key: string
   version: string | undefined
+  /** The ETag that a request for several objects states in its body. */
+  etag?: string | undefined
   checkEtag: WriteCheck | undefined
   size: string | undefined
   modified: string | undefined
@@ -21,7 +24,7 @@ interface Deletion {
 
 export async function deleteObject(call: S3Call): Promise<Reply> {
   const { key, query, headers } = call.request
-  const version = await remove(await call.bucket('write'), asksToBypass(call), {
+  const version = await remove(call, await call.bucket('write'), {
     key,
     version: query.get('versionId'),
     checkEtag: writeCheck(headers),
@@ -39,11 +42,12 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
     throw malformedXml(`a request must list between 1 and ${s3Limits.deletesMax} objects`)
 
   const isQuiet = childrenOf(document, 'Quiet').some((quiet) => textOf(quiet).trim() === 'true')
-  const options = { isQuiet, bypassesGovernance: asksToBypass(call) }
 
   // Start all deletions at once, so that the bucket can batch them into shared commits. Wait for all of them even if
   // one fails.
-  const settled = await Promise.allSettled(deletions.map((deletion) => removeAndReport(bucket, deletion, options)))
+  const settled = await Promise.allSettled(
+    deletions.map((deletion) => removeAndReport(call, bucket, deletion, { isQuiet })),
+  )
   const results = settled.map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
@@ -54,13 +58,14 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
 
 /** Returns the element that reports one deletion or its error. With `isQuiet`, only errors are reported. */
 async function removeAndReport(
+  call: S3Call,
   bucket: Bucket,
   deletion: Deletion,
-  { isQuiet, bypassesGovernance }: { isQuiet: boolean; bypassesGovernance: boolean },
+  { isQuiet }: { isQuiet: boolean },
 ): Promise<Markup | undefined> {
   const keyFields = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
   try {
-    const version = await remove(bucket, bypassesGovernance, deletion)
+    const version = await remove(call, bucket, deletion)
     if (isQuiet) return undefined
 
     const isMarker = version !== undefined && 'isDeleteMarker' in version
@@ -83,6 +88,7 @@ function deletionOf(object: XmlElement): Deletion {
   return {
     key,
     version: texts.get('VersionId') || undefined,
+    etag,
     checkEtag: etag === undefined ? undefined : writeCheck(new Map([['if-match', etag]])),
     size: texts.get('Size'),
     modified: texts.get('LastModifiedTime'),
@@ -91,9 +97,9 @@ function deletionOf(object: XmlElement): Deletion {
 
 /** Deletes one object or version. Returns the new delete marker or the deleted version, if there is one. */
 async function remove(
+  call: S3Call,
   bucket: Bucket,
-  bypasses: boolean,
-  { key, version, checkEtag, size, modified }: Deletion,
+  { key, version, etag, checkEtag, size, modified }: Deletion,
 ): Promise<ObjectInfo | DeleteMarker | undefined> {
   const versionId = versionIdOf(version)
   const sizeBytes = wholeNumber(size, 'the size')
@@ -106,9 +112,11 @@ async function remove(
       throw preconditionFailed()
   }
 
-  const write = { key: checkedKey(key), check }
+  const callId = callIdOf(call, JSON.stringify([key, version]), [etag, size, modified])
+  const write = { key: checkedKey(key), check, callId }
   if (versionId === undefined) return await bucket.write({ ...write, object: undefined })
 
+  const bypasses = asksToBypass(call)
   return await bucket.deleteVersion({ ...write, versionId, bypasses }).catch(async (error: unknown) => {
     // A conditional deletion of a version that is already gone succeeds. That is safe, since IDs are never reused.
     const mayBeGone = codeOf(error) === 'NoSuchKey' && versionId !== 'null'

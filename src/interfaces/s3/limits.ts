@@ -14,6 +14,8 @@ export const s3Limits = {
   corsBytesMax: 64 * 1024,
   clockSkewMs: 15 * 60_000,
   presignedMsMax: 7 * 24 * 3_600_000,
+  /** The size of the ID by which a retry is recognized (repeats.ts). */
+  callIdBytes: 16,
   /** The size limit of the metadata that a folder stores with a file's entry. */
   extensionBytesMax: 4_096,
   /** The encoded size of an object's stored headers. The rest of `extensionBytesMax` is for digests and part sizes. */

@@ -5,7 +5,7 @@ import { codeOf } from '../../base/errors.ts'
 import type { Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
 import { type Upload, type UploadPart, unknownUpload } from '../../peer/buckets/uploads.ts'
 import { joinParts } from '../../peer/buckets/uploads-join.ts'
-import { attributesOf, checksumFields, etagOf } from './attributes.ts'
+import { type Attributes, attributesOf, checksumFields, etagOf } from './attributes.ts'
 import { DigestedContent, declaredLength } from './body.ts'
 import type { Reply, S3Call } from './call.ts'
 import { type Algorithm, base64, checksumFieldOf, checksumHeader } from './checksums.ts'
@@ -22,6 +22,7 @@ import {
 import { copiedRange } from './conditions.ts'
 import { dateOf, exactText, fields, readDocument, resultDocument } from './documents.ts'
 import { notImplemented, S3Error } from './errors.ts'
+import { earlierResult } from './repeats.ts'
 import { partNumberOf } from './request.ts'
 import { commitObject, copySource, requireLength, requireLockable, writtenHeaders } from './write.ts'
 
@@ -128,16 +129,14 @@ export async function completeUpload(call: S3Call): Promise<Reply> {
 
   using _ = call.keepAlive()
   const object = await complete(call, bucket, listed).catch(async (error: unknown) => {
-    // A retry after a lost reply finds the upload gone, or fails its precondition on the object that it created. Report
-    // success if the current object came from this upload.
-    const mayBeRepeated = codeOf(error) === 'UPLOAD_UNKNOWN' || codeOf(error) === 'PreconditionFailed'
-    const current = mayBeRepeated ? await bucket.head(request.key) : undefined
-    if (!current || 'isDeleteMarker' in current) throw error
+    // A retry after a lost reply finds the upload gone. Report success if a recent version came from this upload.
+    if (codeOf(error) !== 'UPLOAD_UNKNOWN') throw error
 
-    const { md5, multipart } = attributesOf(current)
-    const isFromThisUpload = multipart?.uploadId === request.query.get('uploadId') && md5OfParts(listed).equals(md5)
-    if (!isFromThisUpload) throw error
-    return current
+    const isFromThisUpload = ({ md5, multipart }: Attributes): boolean =>
+      multipart?.uploadId === request.query.get('uploadId') && md5OfParts(listed).equals(md5)
+    const earlier = await earlierResult(bucket, request.key, isFromThisUpload)
+    if (!earlier) throw error
+    return earlier
   })
 
   const attributes = attributesOf(object)

@@ -1,5 +1,7 @@
 // PutObject and CopyObject. Content is stored and verified first, and becomes the object in one commit afterwards.
 
+import { sameBytes } from '../../base/bytes.ts'
+import { sha256 } from '../../core/block.ts'
 import type { Ingested } from '../../peer/buckets/folders.ts'
 import type { Annotations, Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
 import {
@@ -21,6 +23,7 @@ import { S3Error } from './errors.ts'
 import { expiryHeader } from './lifecycle.ts'
 import { requestedLock } from './locks.ts'
 import { checksumHeaders } from './read.ts'
+import { callIdOf, earlierResult } from './repeats.ts'
 import { parseObjectPath, parseQuery, type S3Request, splitOnce } from './request.ts'
 import { requestedTags } from './tags.ts'
 import { findObject } from './versions.ts'
@@ -70,6 +73,10 @@ async function copyObject(call: S3Call): Promise<Reply> {
   const algorithm = algorithmNamed(request.headers.get('x-amz-checksum-algorithm'))
 
   const bucket = await call.bucket('write')
+  // Look for an earlier attempt first: the source may have changed since, or be gone.
+  const earlier = await earlierCopy(call, bucket)
+  if (earlier) return await copyReply(bucket, earlier, undefined)
+
   const source = await copySource(call)
   const changesNothing = copiesMetadata && !algorithm && !request.headers.get('x-amz-storage-class')
   if (source.isTarget && changesNothing)
@@ -83,11 +90,24 @@ async function copyObject(call: S3Call): Promise<Reply> {
   const pieces = served.read(source.bucket.folder, source.object.cid, { signal })
   using _ = call.keepAlive()
   const content = new DigestedContent(pieces, algorithm ?? sourceAttributes.checksum?.algorithm)
-  const { object, attributes } = await storeObject(call, bucket, content, { headers, annotations })
+  const { object } = await storeObject(call, bucket, content, { headers, annotations })
 
+  return await copyReply(bucket, object, source.object.versionId)
+}
+
+async function earlierCopy(call: S3Call, bucket: Bucket): Promise<ObjectInfo | undefined> {
+  const { key } = call.request
+  const ownId = callIdOf(call, key)
+  if (!ownId) return undefined
+
+  return await earlierResult(bucket, key, ({ callId }) => callId !== undefined && sameBytes(callId, ownId))
+}
+
+async function copyReply(bucket: Bucket, object: ObjectInfo, sourceVersionId: string | undefined): Promise<Reply> {
+  const attributes = attributesOf(object)
   const result = { LastModified: dateOf(object.writtenMs).toISOString(), ETag: etagOf(attributes) }
   return {
-    headers: { ...(await writtenHeaders(bucket, object)), 'x-amz-copy-source-version-id': source.object.versionId },
+    headers: { ...(await writtenHeaders(bucket, object)), 'x-amz-copy-source-version-id': sourceVersionId },
     xml: resultDocument('CopyObjectResult', fields({ ...result, ...checksumFields(attributes) })),
   }
 }
@@ -127,7 +147,8 @@ async function storeObject(
   await requireLockable(bucket, annotations)
   await using content = await call.served.ingestObject(bucket.folder, pieces, { signal: call.signal })
 
-  const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined }
+  const callId = callIdOf(call, call.request.key)
+  const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined, callId }
   const object = await commitObject(call, bucket, content, { attributes, annotations })
   return { object, attributes }
 }
@@ -143,5 +164,9 @@ export async function commitObject(
   const mtimeMs = mtimeOf(attributes.headers) ?? clock.nowMs()
   const object = { content, mtimeMs, extension: encodeAttributes(attributes), annotations }
 
-  return (await bucket.write({ key: request.key, object, ...(check && { check }) })) as ObjectInfo
+  // An upload is completed only once, so its ID serves as the call's.
+  const uploadId = attributes.multipart?.uploadId
+  const callId = uploadId ? sha256(Buffer.from(uploadId)) : attributes.callId
+
+  return (await bucket.write({ key: request.key, object, callId, ...(check && { check }) })) as ObjectInfo
 }

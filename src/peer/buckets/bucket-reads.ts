@@ -69,6 +69,13 @@ export class BucketReads {
     return versionsIn(key, versions.place.row).find((version) => version.versionId === versionId)
   }
 
+  findRecent: Bucket['findRecent'] = async (key, matches) => {
+    await this.#sync()
+    await this.folder.completeness.require(this.signal, key.split('/'))
+
+    return await findRecent(await KeyVersions.of(this.nodes, this.folder.state.state, key), matches)
+  }
+
   list: Bucket['list'] = async (query) => {
     await this.#updateIndex()
 
@@ -157,6 +164,20 @@ export class BucketReads {
     await this.folder.completeness.require(this.signal)
     if (!this.#index.isCurrent) await this.#index.update({ signal: this.signal })
   }
+}
+
+export async function findRecent(
+  versions: KeyVersions,
+  matches: (object: ObjectInfo) => boolean,
+): Promise<ObjectInfo | undefined> {
+  let leftCount: number = bucketLimits.recentVersions
+  for await (const version of listedVersions(versions, undefined)) {
+    if ('cid' in version && matches(version)) return version
+
+    leftCount--
+    if (leftCount === 0) break
+  }
+  return undefined
 }
 
 /** Yields a key's S3 versions, or the folder's own file versions if the bucket has never had versioning. */

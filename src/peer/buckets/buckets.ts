@@ -1,6 +1,7 @@
 // Folders as buckets of objects. Each write is a *commit*: a change that has a majority of its wanted copies. It is
 // checked against the state that it is committed on. *Annotations* are an object's tags, retention and legal hold.
 
+import { isUnanswered } from '../../core/inconclusive.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
 import {
@@ -13,6 +14,7 @@ import {
 } from '../../folders/bucket/lock-rules.ts'
 import { configurationOf, documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
 import type { Change } from '../../folders/commits/changes.ts'
+import { hasReceipt } from '../../folders/commits/receipts.ts'
 import { settingsKey } from '../../folders/commits/register.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { State } from '../../folders/map/types.ts'
@@ -22,10 +24,18 @@ import type { Grant } from '../access-keys/record.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { appendOnly, displaces, isResticLock } from './append-only.ts'
-import { BucketReads } from './bucket-reads.ts'
+import { BucketReads, findRecent } from './bucket-reads.ts'
 import { ForwardedWrite } from './forwarding.ts'
 import type { Bucket, BucketOptions, Buckets, DeleteMarker, ObjectInfo, ObjectWrite } from './objects.ts'
-import { fileItemOf, hasContentOf, hasLock, hasLocksOf, requireKey, requireLockEnabled } from './write-rules.ts'
+import {
+  fileItemOf,
+  hasContentOf,
+  hasExtensionOf,
+  hasLock,
+  hasLocksOf,
+  requireKey,
+  requireLockEnabled,
+} from './write-rules.ts'
 
 interface Served {
   open(...given: Parameters<Buckets['open']>): Promise<OpenFolder>
@@ -81,12 +91,22 @@ export class FolderBucket extends BucketReads implements Bucket {
    * Commits the write on this member. A write without an `object` deletes the key. `forwarded` is set if another member
    * has sent the write here.
    */
-  async writeHere({ key, object, check }: ObjectWrite, forwarded?: Change['forwarded']): ReturnType<Bucket['write']> {
+  async writeHere(
+    { key, object, check, callId }: ObjectWrite,
+    forwarded?: Change['forwarded'],
+  ): ReturnType<Bucket['write']> {
     const { annotations = {} } = object ?? {}
     const item = object && fileItemOf(object)
     if (annotations.tags?.length) await this.#requireFormatFor('tagging objects')
 
-    const after = await this.#change({ key, content: object?.content, forwarded }, async (versions, state) => {
+    // The version that an earlier attempt of this call has written. The last run of the plan counts.
+    let repeated: ObjectInfo | undefined
+    const change = { key, content: object?.content, forwarded, receipt: object ? undefined : callId }
+
+    const after = await this.#change(change, async (versions, state) => {
+      if (callId && object) repeated = await findRecent(versions, (version) => hasExtensionOf(version, object))
+      if (repeated) return []
+
       const { current, settings } = versions
       check?.(current && (infoOf(current) as ObjectInfo))
 
@@ -103,16 +123,20 @@ export class FolderBucket extends BucketReads implements Bucket {
       return await versions.add(item, effective, lockContext.nowMs)
     })
 
-    const { latest } = await KeyVersions.of(this.nodes, after, key)
+    if (repeated) return repeated
+
+    const { latest, current } = await KeyVersions.of(this.nodes, after, key)
+    // After a repeated deletion, the key may have another client's object.
+    if (!object && current) return undefined
     return latest && infoOf(latest)
   }
 
-  deleteVersion: Bucket['deleteVersion'] = async ({ key, versionId, bypasses, check }) => {
+  deleteVersion: Bucket['deleteVersion'] = async ({ key, versionId, bypasses, check, callId }) => {
     this.#requireMayDelete(key)
 
     // Each run of the plan sets this, and the last run is the one that counts.
     let deleted: ObjectInfo | DeleteMarker | undefined
-    await this.#change({ key, content: undefined }, async (versions) => {
+    await this.#change({ key, content: undefined, receipt: callId }, async (versions) => {
       const version = await versions.find(versionId)
       const targetsCurrent = versionId === undefined || versionId === 'null'
       const isUnknownEarlierVersion = !version && !targetsCurrent
@@ -190,15 +214,27 @@ export class FolderBucket extends BucketReads implements Bucket {
 
   /** Commits the entries that `plan` returns. `plan` may run several times, if the state changes meanwhile. */
   async #change(
-    { key, content, forwarded }: Omit<Change, 'decide'>,
+    change: Omit<Change, 'decide'>,
     plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
   ): Promise<State> {
+    const { key, content, receipt } = change
     requireKey(key, content)
 
     const decide: Change['decide'] = async (state) => await plan(await KeyVersions.of(this.nodes, state, key), state)
-    const after = await this.committer.commit({ key, content, forwarded, decide }, this.signal)
+    const after = await this.committer.commit({ ...change, decide }, this.signal).catch(async (error: unknown) => {
+      if (!receipt || !(await this.#wasCommitted(receipt, error))) throw error
+      return this.folder.state.state
+    })
     this.isSynced = true
     return after
+  }
+
+  /** An earlier attempt at a deletion may be committed between the read of the register and the refusal of this one. */
+  async #wasCommitted(receipt: Uint8Array, refusal: unknown): Promise<boolean> {
+    if (isUnanswered(refusal)) return false
+
+    const { register } = await this.committer.view.sync(this.signal)
+    return hasReceipt(register.receipts, receipt)
   }
 
   #requireMayDelete(key: string): void {

@@ -79,14 +79,14 @@ async function answerOffer(
 
 async function commit(
   folder: OpenFolder,
-  { key, object, expected, isAppendOnly, ticket, era }: Extract<ForwardRequest, { type: 'write' }>,
+  { key, object, expected, isAppendOnly, ticket, era, callId }: Extract<ForwardRequest, { type: 'write' }>,
   { online, signal }: RequestContext,
 ): Promise<ForwardAnswer> {
   const bucket = new FolderBucket(online, folder, { isAppendOnly }, { signal })
   const check = (current: ObjectInfo | undefined): void => {
     if (expected !== undefined && expected !== identityOf(current)) throw new DeclinedWrite()
   }
-  const write = { key, check, object: object && { ...object, content: inMemory(object.content) } }
+  const write = { key, check, callId, object: object && { ...object, content: inMemory(object.content) } }
 
   try {
     const latest = await bucket.writeHere(write, { ticket, era })

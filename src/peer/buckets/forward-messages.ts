@@ -68,6 +68,8 @@ const request = rows('request', 'type', {
         annotations: row('annotations', annotations),
       }),
     ),
+    /** See `ObjectWrite`. A member before 0.7.0 ignores it. */
+    callId: maybe(bytes('call ID', 32)),
   },
 })
 

@@ -116,13 +116,13 @@ export class ForwardedWrite {
 
   async #sendTo({ peer, era, lastTicket, current }: Ready): Promise<Forwarded | undefined> {
     const { preference, view } = this.#committer
-    const { key, check, isAppendOnly } = this.#write
+    const { key, check, isAppendOnly, callId } = this.#write
     const ticket = preference.newTicket()
     // A condition cannot be sent. Send a hash of the object for which it holds, which must be unchanged at the commit.
     const expected = check ? identityOf(current) : undefined
     const object = await this.#objectToSend()
 
-    const request = { type: 'write', id: view.id, key, ticket, era, isAppendOnly, expected, object } as const
+    const request = { type: 'write', id: view.id, key, ticket, era, isAppendOnly, expected, object, callId } as const
     const answer = await this.#ask(peer, request, commitTimes.forwardMs)
     if (answer?.type === 'declined' || answer?.type === 'unavailable') return undefined
     if (answer?.type === 'written') {

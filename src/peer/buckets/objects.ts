@@ -42,6 +42,11 @@ export interface ObjectWrite {
   object: { content: Ingested; mtimeMs: number; extension: Uint8Array; annotations?: Annotations } | undefined
   /** Called with the key's current object at commit time, perhaps several times. Throwing rejects the write. */
   check?: (current: ObjectInfo | undefined) => void
+  /**
+   * Identifies the client's call across its retries. If a recent write had the same ID, this one succeeds without a
+   * check and without effect. The `extension` of an object must then be unique to the call as well.
+   */
+  callId?: Uint8Array | undefined
 }
 
 export interface VersionWrite {
@@ -59,6 +64,8 @@ export interface Bucket {
   /** For `ServedFolders.ingest` and `ServedFolders.read`. */
   readonly folder: OpenFolder
   head(key: string, versionId?: string): Promise<ObjectInfo | DeleteMarker | undefined>
+  /** The newest of a key's latest versions that matches. */
+  findRecent(key: string, matches: (object: ObjectInfo) => boolean): Promise<ObjectInfo | undefined>
   list(query: ListQuery): Promise<Page<ObjectInfo>>
   /** Newest first within a key. With `afterVersion`, the page begins within the key `after`. */
   versions(query: ListQuery & { afterVersion?: string | undefined }): Promise<Page<ObjectVersion>>
@@ -72,7 +79,9 @@ export interface Bucket {
    * Returns what it deleted, or undefined if there is no such version. `check` gets that version. Throws LOCKED. A
    * bucket that has never had versioning can delete only its current version, and throws BUCKET_STATE for any other.
    */
-  deleteVersion(write: VersionWrite & Pick<ObjectWrite, 'check'>): Promise<ObjectInfo | DeleteMarker | undefined>
+  deleteVersion(
+    write: VersionWrite & Pick<ObjectWrite, 'check' | 'callId'>,
+  ): Promise<ObjectInfo | DeleteMarker | undefined>
   /**
    * Changes the given annotations (tags, retention or legal hold), and returns the version as `head` would. Throws
    * LOCKED, and the errors of `requireLockable`.

@@ -8,7 +8,7 @@ import { fileTimeOf } from '../../folders/map/dates.ts'
 import { pathOfKey } from '../../folders/objects/keys.ts'
 import { requireDepth } from '../../folders/state/move.ts'
 import { NodeError } from '../home/errors.ts'
-import type { Annotations, BucketSettings, Ingested, ObjectWrite } from './objects.ts'
+import type { Annotations, BucketSettings, Ingested, ObjectInfo, ObjectWrite } from './objects.ts'
 
 export function fileItemOf({ content, extension, mtimeMs }: NonNullable<ObjectWrite['object']>) {
   const { cid, sizeBytes, dagBytes } = content
@@ -31,9 +31,14 @@ export function hasContentOf(
   version: KeyVersion,
   { cid, extension }: Pick<Ingested, 'cid'> & { extension: Uint8Array },
 ): boolean {
-  if (!version.content.cid.equals(cid) || !version.extension) return false
+  return version.content.cid.equals(cid) && hasExtensionOf(version, { extension })
+}
 
-  return sameBytes(version.extension, extension)
+export function hasExtensionOf(
+  version: Pick<ObjectInfo, 'extension'>,
+  { extension }: { extension: Uint8Array },
+): boolean {
+  return version.extension !== undefined && sameBytes(version.extension, extension)
 }
 
 /** True if the version is locked at least as the request asks. */
