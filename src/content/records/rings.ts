@@ -53,6 +53,16 @@ function emptyOwnersCache(epoch: string): OwnersCache {
   return { epoch, byPartition: new Map(), byText: new Map() }
 }
 
+/**
+ * If there are too many earlier rings, drops some from the middle of the list. The oldest must stay, because their
+ * owners have the records from before a burst of joins.
+ */
+function withinLimit(earlier: readonly View[]): View[] {
+  const surplusCount = Math.max(0, earlier.length - recordLimits.ringsMax)
+  const middle = recordLimits.ringsMax / 2
+  return earlier.toSpliced(middle, surplusCount)
+}
+
 export class Rings {
   readonly #deps: RingsDeps
   #copies: number
@@ -74,7 +84,7 @@ export class Rings {
     const view = deps.membership.view()
     const earlier = knownRings(deps, view).filter(({ epoch }) => epoch !== view.epoch)
 
-    const rings = new Rings(deps, copies, earlier)
+    const rings = new Rings(deps, copies, withinLimit(earlier))
     await rings.#save()
     return rings
   }
@@ -108,11 +118,7 @@ export class Rings {
     if (view.epoch === this.#present.epoch) return false
 
     const earlier = [...this.#earlier, this.#present].filter(({ epoch }) => epoch !== view.epoch)
-    // If there are too many, drop rings from the middle of the list. The oldest rings must stay, because their owners
-    // have the records from before a burst of joins.
-    const surplusCount = Math.max(0, earlier.length - recordLimits.ringsMax)
-    const middle = recordLimits.ringsMax / 2
-    this.#earlier = earlier.toSpliced(middle, surplusCount)
+    this.#earlier = withinLimit(earlier)
     this.#present = view
     await this.#save()
     return true
