@@ -33,7 +33,8 @@ test('a login is the name or ID of a key with its secret, and failures are limit
   const login = (user, secret) => own.status('OPTIONS', '/', { authorization: basic(user, secret) })
   assert.match((await own.send('GET', '/', { authorization: '' })).headers['www-authenticate'], /^Basic /)
   assert.deepEqual([await login(dav.key.id, dav.key.secret), await login('other', dav.key.secret)], [200, 401])
-  for (let at = 0; at < 20; at++) assert.equal(await login('dav', `wrong${at}`), 401)
+  // The wrong name was the first of the 20 failures that an address is allowed.
+  for (let at = 1; at < 20; at++) assert.equal(await login('dav', `wrong${at}`), 401)
   assert.deepEqual([await login('dav', 'wrong'), await login('dav', dav.key.secret)], [429, 200])
 })
 
