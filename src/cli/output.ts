@@ -6,6 +6,7 @@ import type { SingleBar } from 'cli-progress'
 import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
+import type { Log } from '../base/log.ts'
 import type { Progress } from '../core/progress.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import { withNames } from './machine-names.ts'
@@ -27,6 +28,8 @@ export class Output {
   readonly #json: boolean
   readonly #quiet: boolean
   readonly isVerbose: boolean
+  /** If set, it receives the messages of `say`, so that they have the format of the log around them. */
+  messageLog: Pick<Log, 'info'> | undefined
   #names: ReadonlyMap<string, string> = new Map()
   #bar: SingleBar | undefined
   #phase: string | undefined
@@ -68,7 +71,13 @@ export class Output {
 
   /** Prints a message on stderr, unless `--quiet` is set. */
   say(sentence: string): void {
-    if (!this.#quiet) this.warn(sentence)
+    if (this.messageLog) this.messageLog.info(sentence)
+    else this.logLine(sentence)
+  }
+
+  /** Prints a formatted line of the log on stderr, unless `--quiet` is set. */
+  logLine(line: string): void {
+    if (!this.#quiet) this.warn(line)
   }
 
   /** Prints a message even with `--quiet`, such as one that the user needs to answer a question. */

@@ -5,7 +5,7 @@ import { existsSync, fstatSync } from 'node:fs'
 import * as commands from '../../advice/commands.ts'
 import { systemClock } from '../../base/clock.ts'
 import { exitProcess } from '../../base/exit.ts'
-import { adjustableLog, type LogForm, lineLog, logForms } from '../../base/log.ts'
+import { adjustableLog, type Log, type LogForm, lineLog, logForms } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../interfaces/gateway/server.ts'
@@ -24,7 +24,8 @@ import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { returnFreeMemory } from '../free-memory.ts'
 import { loaded } from '../loaded.ts'
-import { escapeControls, type Output } from '../output.ts'
+import { logNativeMessages } from '../native-messages.ts'
+import type { Output } from '../output.ts'
 import { lowerPriority } from '../priority.ts'
 
 export const registerStart: Register = (parent) =>
@@ -74,8 +75,9 @@ export const registerStart: Register = (parent) =>
       'potluck start --hub           help other peers find and reach each other',
     ],
     async action(context, _args, flags) {
-      const settings = flagsToConfig(flags, context.output)
       const form = logForm(flags.log)
+      if (form === 'json') context.output.messageLog = linesTo(context.output, form)
+      const settings = flagsToConfig(flags, context.output)
       const opensPage = flags.open === true
 
       if (flags.create === false && (await context.home.isMissing()))
@@ -144,14 +146,12 @@ function followNames(output: Context['output'], peer: Pick<LocalPeer, 'follow'>)
   })
 }
 
-function logTo(output: Output, form: LogForm): ReturnType<typeof adjustableLog> {
-  const lines = lineLog('debug', (line) => output.say(line), {
+function linesTo(output: Output, form: LogForm): Log {
+  return lineLog('debug', (line) => output.logLine(line), {
     form,
     now: () => new Date(systemClock.nowMs()).toISOString(),
     reword: (sentence) => output.named(sentence),
   })
-
-  return adjustableLog(lines, 'info')
 }
 
 async function start(
@@ -167,7 +167,9 @@ async function start(
   const signal = AbortSignal.any([context.signal, stop.signal])
 
   const { openPeer } = await import('../../peer/operations/open.ts')
-  const log = logTo(output, form)
+  const log = adjustableLog(linesTo(output, form), 'info')
+  logNativeMessages(log, { takesLines: form === 'json' })
+
   const isNew = await home.isMissing()
   const wasStarted = hasKeys(home)
 
@@ -304,7 +306,10 @@ async function runUntilStopped(
   // Exit anyway if the shutdown takes too long. A supervisor would kill the process soon, and all acknowledged writes
   // are on disk already.
   systemClock.timer(times.stopMs - 500, () => {
-    process.stderr.write(`${escapeControls('potluck: stopped without waiting for the last connections')}\n`)
+    const sentence = 'stopped without waiting for the last connections'
+    if (output.messageLog) output.say(sentence)
+    else output.warn(`potluck: ${sentence}`)
+
     if (failure) exitProcess(exitCodes.failed)
     else exitProcess(isTimedOut ? exitCodes.timedOut : exitCodes.done)
   })

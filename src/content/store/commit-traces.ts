@@ -4,6 +4,12 @@
 
 let runningCommits = 0
 let restore = (): void => {}
+let onCommitEnded = (): void => {}
+
+/** Sets the function that runs after each commit of this process, to deal with what lmdb's C code has printed. */
+export function afterCommits(listener: () => void): void {
+  onCommitEnded = listener
+}
 
 /**
  * Filters `console.error`, unless the console is frozen, and returns a function that restores it. Each filter forwards
@@ -33,6 +39,7 @@ export function withoutCommitTraces(): Disposable {
     [Symbol.dispose]: () => {
       runningCommits--
       if (runningCommits === 0) restore()
+      onCommitEnded()
     },
   }
 }

@@ -17,6 +17,7 @@ import { reserves } from '../../../src/core/reserves.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { makeReserve, removable, withReserve } from '../../../src/peer/home/reserve.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
+import { Program } from '../../twins/program.ts'
 
 const options = { skip: process.getuid?.() !== 0 && 'mounting a small disk needs root' }
 
@@ -103,3 +104,19 @@ test('a root can be released by using the reserved space', async () => {
   assert.equal(kept.size, 0)
   await rm(home.path, { recursive: true })
 })
+
+test('every line of a JSON log is JSON, also while commits fail', options, (t) =>
+  withSmallDisk(t, '48m', async (disk) => {
+    await using program = await Program.open()
+    const peer = await program.start(join(disk, 'home'), '--log', 'json')
+    await peer.run('config', 'log.level', 'debug')
+    await fill(join(disk, 'other'))
+    for (let at = 0; at < 5; at++) await peer.run('name', 'set', `name${at}`, randomBytes(20_000).toString('hex'))
+    await peer.end('SIGTERM')
+
+    const lines = (await peer.stderr).trimEnd().split('\n')
+    const sentences = lines.map((line) => JSON.parse(line).sentence)
+    assert.ok(sentences.some((sentence) => sentence.startsWith('the database library says: Write error')))
+    assert.ok(sentences.includes('stopping'))
+  }),
+)
