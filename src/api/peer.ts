@@ -141,7 +141,12 @@ export const peerStatus = object({
   leaveCancelled: optional(flag('the last start has cancelled an unfinished leave')),
   short: optional(
     object(
-      { pins: count(), folders: count(), isPartial: flag('some members did not report, so there may be more') },
+      {
+        pins: count(),
+        folders: count(),
+        isPartial: flag('some members did not report, so there may be more'),
+        uncounted: optional(count('further pins and folders whose copies are not known yet; absent if there are none')),
+      },
       'what has fewer proven copies on online members than are wanted and possible, in the whole cluster',
     ),
   ),

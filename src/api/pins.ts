@@ -59,6 +59,10 @@ const tolerates = optional(
   ),
 )
 
+const uncounted = optional(
+  flag('the number of copies is not known yet, because some holders have not reported; the count is a lower bound'),
+)
+
 export const replication = object({
   state: word(
     ['safe', 'copying', 'waiting', 'unavailable', 'unknown'],
@@ -66,6 +70,7 @@ export const replication = object({
   ),
   wanted: count('requested copies'),
   copies: count('proven copies of the least-replicated block, on online machines'),
+  uncounted,
   copiesWithAway: count('like `copies`, but also counting machines whose copy was proven before they went offline'),
   holders: list(text<PeerId>(), 'online machines with a proven copy of every block'),
   tolerates,
@@ -84,6 +89,7 @@ export const pin = object({
   since: optional(text('creation time, ISO 8601')),
   copies: count('requested replicas'),
   held: count('confirmed replicas of every block'),
+  uncounted,
   holders: list(
     text<PeerId>(),
     'members that hold a complete replica or, if the pin is split among members, a confirmed part of one',

@@ -65,13 +65,20 @@ function countOf(flag: string, given: unknown): number | undefined {
 }
 
 /** For example, `2 of 3 copies`. */
-export function copiesText({ held, copies }: { held: number; copies: number }): string {
+export function copiesText({ held, copies, uncounted }: Pick<PinInfo, 'held' | 'copies' | 'uncounted'>): string {
+  if (uncounted) return `${uncountedText(held)}, ${copies} wanted`
   return `${held} of ${copies} ${copies === 1 ? 'copy' : 'copies'}`
+}
+
+function uncountedText(held: number): string {
+  return held === 0 ? 'copies unknown' : `copies unknown (at least ${held})`
 }
 
 /** For example, `photos, 1.2 GiB, 3 May, from laptop, on 3 machines`, followed by the reason if copies are missing. */
 export function pinLine(pin: PinInfo, nowMs: number): string {
   const { why, state, open = 0 } = pin
+  if (pin.uncounted) return [...origin(pin, nowMs), uncountedText(pin.held)].join(', ') + (why ? `: ${why}` : '')
+
   const isEverywhere = isOnEveryMachine(pin)
 
   // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
@@ -149,12 +156,12 @@ function dayOf(iso: string, nowMs: number): string {
 const months = 'January February March April May June July August September October November December'.split(' ')
 
 export function pinPage(pin: PinInfo, nowMs: number): string {
-  const { cid, label, size, state, why, places, holders, expires } = pin
+  const { cid, label, size, state, why, places, holders, expires, uncounted } = pin
 
   const lines = [cid]
   if (label !== undefined) lines.push(`  ${origin({ ...pin, size: null }, nowMs).join(', ')}`)
   const sizeText = size === null ? '' : `, ${formatSize(size)}`
-  lines.push(`  ${copiesText(pin)}${sizeText}, ${state}`)
+  lines.push(`  ${copiesText(pin)}${sizeText}${uncounted ? '' : `, ${state}`}`)
 
   if (pin.alsoAs) lines.push(`  also pinned as ${pin.alsoAs}`)
   if (why) lines.push(`  ${why}`)
@@ -168,7 +175,7 @@ export function pinPage(pin: PinInfo, nowMs: number): string {
     )
   if (places.length === 0) lines.push(...holders.map((peer) => `  held by ${peer}`))
 
-  if (pin.bytesToGo > 0) lines.push(`  ${transferText(pin)}`)
+  if (pin.bytesToGo > 0 && !uncounted) lines.push(`  ${transferText(pin)}`)
   if (expires) lines.push(`  until ${expires}`)
 
   return lines.join('\n')

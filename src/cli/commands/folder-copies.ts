@@ -35,11 +35,13 @@ export function copyLines({ replication, only, lean, referenced, deselecting, hi
   return lines.map((line) => `  ${line}`)
 }
 
-function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, lost }: Replication): string[] {
+function replicationLines(replication: Replication): string[] {
+  const { state, wanted, copies, copiesWithAway, uncounted, groups, why, lost } = replication
   if (state === 'safe' && groups === 0 && copies === 0) return []
 
   const reason = why ? `: ${why}` : ''
   if (state === 'unknown') return [`copies: unknown${reason}`]
+  if (uncounted) return [`copies: unknown until all holders have reported${reason}`, ...lostLines(lost)]
 
   const proven = copies > wanted ? copies : `${copies} of ${wanted}`
   const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are offline` : ''

@@ -130,6 +130,8 @@ function backlogLines(status: Status): string[] {
     const counts = `${counted(short.pins, 'pin')} and ${counted(short.folders, 'folder')}`
     lines.push(`short of copies on online machines: ${short.isPartial ? 'at least ' : ''}${counts}`)
   }
+  if (short?.uncounted)
+    lines.push(`copies not counted yet: ${counted(short.uncounted, 'pin or folder', 'pins or folders')}`)
 
   for (const { peerId, bytes, membersToCompare } of receiving.slice(0, receiversShown)) {
     const records = membersToCompare > 0 ? [`records from ${counted(membersToCompare, 'member')}`] : []

@@ -245,6 +245,9 @@ const backlog = row('backlog', {
   /** The size of the replicas that the member has accepted and never completed. */
   bytesToReceive: size,
   membersToCompare: count('number of members'),
+  /** Those that are short only if holders which have not reported yet lack their copies. They are not listed above. */
+  uncountedPins: maybe(count('number of pins')),
+  uncountedSets: maybe(keys),
 })
 export type Backlog = TypeOf<typeof backlog>
 

@@ -8,7 +8,7 @@ import type { PinsSummary } from './ports.ts'
 
 export function summarizePins({ holdings, room, coordinator }: Parts): PinsSummary {
   const wanted = [...coordinator.counted()].filter(([tracked]) => countsInSummary(tracked))
-  const short = wanted.filter(([tracked]) => coordinator.isShort(tracked))
+  const short = wanted.filter(([tracked]) => coordinator.isShort(tracked) && !coordinator.isUncounted(tracked))
 
   const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room
   const pins = withSetsAsOne(holdings.size, [...holdings.groups()])

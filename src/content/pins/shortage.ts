@@ -45,6 +45,13 @@ export function waitingHere(
 
     const onlineCopies = countOnlineCopies(deps, tracked)
     const hasAllPossible = hasPossibleCopies(onlineCopies, copiesOf(pin), deps.coordinator.possibleFor(pin))
+
+    // Its reason would state a number of copies that is too low.
+    if (!hasAllPossible && deps.coordinator.isUncounted(tracked)) {
+      isCopying = true
+      continue
+    }
+
     // A count above 1 stands for many similar pins that are not in memory. Only single pins are sampled.
     if (count === 1 && !sample.admit({ hasAllPossible })) continue
 
@@ -98,8 +105,8 @@ function countOnlineCopies({ coordinator, presence }: LocalDeps, tracked: Tracke
 export function backlogHere(deps: Context & { coordinator: Coordinator; holder: Holder }): Backlog | undefined {
   const { coordinator, holdings, holder, records } = deps
 
-  let shortPins = 0
-  const sets = new Set<string>()
+  const short = { pins: 0, sets: new Set<string>() }
+  const uncounted = { pins: 0, sets: new Set<string>() }
   for (const [tracked, count] of coordinator.counted()) {
     const { key, pin } = tracked
     // A pin that was split is counted through its groups.
@@ -112,8 +119,9 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
     // No work remains if every member that could hold the pin has a copy.
     if (hasPossibleCopies(copyCount, wanted, coordinator.possibleFor(pin))) continue
 
-    if (pin.group) sets.add(setOfKey(key))
-    else shortPins += count
+    const tally = coordinator.isUncounted(tracked) ? uncounted : short
+    if (pin.group) tally.sets.add(setOfKey(key))
+    else tally.pins += count
   }
 
   let bytesToReceive = 0
@@ -123,10 +131,18 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
   }
 
   const membersToCompare = records.membersToCompare?.() ?? 0
-  const isDone = shortPins === 0 && sets.size === 0 && bytesToReceive === 0 && membersToCompare === 0
+  const hasAllCopies = [short, uncounted].every(({ pins, sets }) => pins + sets.size === 0)
+  const isDone = hasAllCopies && bytesToReceive === 0 && membersToCompare === 0
   if (isDone) return undefined
 
-  return { shortPins, shortSets: [...sets].slice(0, pinLimits.perMessage), bytesToReceive, membersToCompare }
+  return {
+    shortPins: short.pins,
+    shortSets: [...short.sets].slice(0, pinLimits.perMessage),
+    bytesToReceive,
+    membersToCompare,
+    uncountedPins: uncounted.pins,
+    uncountedSets: [...uncounted.sets].slice(0, pinLimits.perMessage),
+  }
 }
 
 /** Asks every online member for its `waitingHere`, and adds up the answers. */

@@ -7,7 +7,7 @@ import { timeOf } from '../../core/units.ts'
 import type { CoordinatorReport, ReportedHolder } from './messages.ts'
 import { cidsOf, copiesOf, endOf, isFolderState, type Pin } from './pin.ts'
 import { zonesIn } from './safety/tolerance.ts'
-import { holdersOf, isMoving, toleratedBy } from './verdict.ts'
+import { holdersOf, isMoving, isUncounted, toleratedBy } from './verdict.ts'
 
 /** `report` is undefined if no coordinator has answered. */
 export function infoOf(
@@ -39,6 +39,7 @@ export function infoOf(
     ...cidsOf(pin),
     copies,
     held: holders.length,
+    ...(holders.length < copies && isUncounted(pin.holders, report) && { uncounted: true }),
     holders,
     ...tolerance,
     ...openCountOf(pin),

@@ -71,6 +71,15 @@ export function isSubject(states: readonly GroupState[], root: { toString(): str
   return states.some(({ pin }) => pin?.group.subject === root.toString())
 }
 
+/**
+ * True if there may be more proven copies than the report shows: there is no report, or a recorded holder has not told
+ * the coordinator about its copy yet, as after a restart of either.
+ */
+export function isUncounted(recorded: readonly PeerId[], report: CoordinatorReport | undefined): boolean {
+  if (!report) return recorded.length > 0
+  return report.holders.some(({ peer, state }) => state === 'asked' && recorded.includes(peer))
+}
+
 // The progress of copying
 
 /** True if no coordinator reports on the group: its record was lost, or is only on offline members. */
@@ -144,9 +153,13 @@ function needsMoreCopies(group: GroupState, wanted: number, zoneOf: ZoneOf): boo
 /** The verdict on content that consists of `all` these groups, and should have `wanted` copies. */
 export function summarize(all: readonly GroupState[], wanted: number, zoneOf: ZoneOf = () => ''): Replication {
   const groups = all.filter((group) => !isEmpty(group))
+  const hasUnknownCount = (group: GroupState): boolean =>
+    isUntracked(group) ||
+    (!group.isBehind && !isReplicated(group) && isUncounted(group.pin?.holders ?? [], group.report))
   const counts = {
     wanted,
     ...countCopies(groups),
+    ...(groups.some(hasUnknownCount) && { uncounted: true }),
     groups: all.length,
     ...toleratedBy(groups, zoneOf),
   }

@@ -142,6 +142,11 @@ function backlogMetrics({ peerId, short, receiving, replicas }: Status): Metric[
       'folders in the cluster with fewer copies online than are wanted and possible',
     ),
     single(
+      'potluck_cluster_uncounted',
+      short && (short.uncounted ?? 0),
+      'pins and folders in the cluster whose number of copies is not known yet',
+    ),
+    single(
       'potluck_to_receive_bytes',
       receiving && (ownBacklog?.bytes ?? 0),
       'size of the copies that this peer has accepted and not completed',

@@ -31,6 +31,7 @@ export function copiesText(replication) {
   if (state === 'safe' && groups === 0 && copies === 0) return undefined
   if (state === 'unknown') return 'copies cannot be checked now'
   if (state === 'unavailable') return 'some content is unavailable'
+  if (replication.uncounted) return 'copies not counted yet'
 
   const proven = copies === 0 ? 'no proven copy' : counted(copies, 'proven copy', 'proven copies')
   return copiesWithAway > copies ? `${proven}, ${copiesWithAway - copies} more offline` : proven

@@ -63,10 +63,15 @@ export function backlogOf({ backlogs = [], unreached, isPartial }: Shortage): Pi
   const sets = [...new Set(backlogs.flatMap(({ shortSets }) => shortSets))]
   const largePins = sets.filter((set) => set.startsWith(pinSetPrefix)).length
   const otherPins = backlogs.reduce((sum, { shortPins }) => sum + shortPins, 0)
+
+  const uncountedSets = new Set(backlogs.flatMap(({ uncountedSets = [] }) => uncountedSets)).difference(new Set(sets))
+  const uncounted = backlogs.reduce((sum, { uncountedPins = 0 }) => sum + uncountedPins, uncountedSets.size)
+
   const short = {
     pins: largePins + otherPins,
     folders: sets.length - largePins,
-    isPartial: isPartial === true || unreached.length > 0,
+    isPartial: isPartial === true || unreached.length > 0 || uncounted > 0,
+    ...(uncounted > 0 && { uncounted }),
   }
 
   // A member reports its plain and its encrypted content separately.

@@ -85,6 +85,8 @@ export class World implements AsyncDisposable {
   digestsSlowly: (() => Promise<void>) | undefined
   /** Awaited before a holder's report arrives. */
   reportsSlowly: (() => Promise<void>) | undefined
+  /** Delays a coordinator's requests to hold a pin. */
+  holdsSlowly: (() => Promise<void>) | undefined
 
   constructor(options: Partial<PinsSettings> = {}) {
     this.#options = options
@@ -349,6 +351,7 @@ export class World implements AsyncDisposable {
         const liar = this.peers.get(peer)?.lies
         if (liar && (asked.kind === 'audit' || asked.kind === 'hold')) return await lie(asked, liar, ask)
         if (asked.kind === 'report' && this.peers.get(self)?.lies) return await ask({ kind: 'used' })
+        if (asked.kind === 'hold' && this.holdsSlowly) await this.holdsSlowly()
         if (asked.kind === 'report') await this.reportsSlowly?.()
         return await other(request, self, {})
       },

@@ -27,6 +27,7 @@ import type { PinRecord, PinsSettings } from '../ports.ts'
 import type { PassedTime } from '../retention.ts'
 import { isSmall, smallPins } from '../small-pins.ts'
 import type { Upgrades } from '../upgrades.ts'
+import { hasPossibleCopies } from '../verdict.ts'
 import { ClusterWatch } from './cluster-watch.ts'
 import { type Decision, type DecisionInput, decide } from './decide.ts'
 import { type DormantDeps, DormantPins } from './dormant-pins.ts'
@@ -287,6 +288,19 @@ export class Coordinator extends WakeableWorker {
 
     const lacksCopies = !isTrash(pin) && held.length < copiesOf(pin)
     return lacksCopies || this.#schedule.unsettled.has(key)
+  }
+
+  /** True if the pin has all possible copies, provided that the online holders which have yet to answer have theirs. */
+  isUncounted(tracked: TrackedPin): boolean {
+    const { presence } = this.#deps
+    const { pin, answers } = tracked
+
+    const online = pin.holders.filter((peer) => presence.seesPeer(peer))
+    const awaited = online.filter((peer) => !answers.has(peer) && !presence.isUnresponsive(peer, { hasCopy: false }))
+    if (awaited.length === 0) return false
+
+    const confirmed = online.filter((peer) => this.confirms(tracked, peer))
+    return hasPossibleCopies(confirmed.length + awaited.length, copiesOf(pin), this.possibleFor(pin))
   }
 
   confirms(tracked: TrackedPin, peer: PeerId): boolean {

@@ -29,6 +29,7 @@ export function infoOfSet(deps: SetInfoDeps, pin: Pin, states: readonly GroupSta
   return {
     ...baseInfoOf(deps, pin),
     held,
+    ...(held < wantedCopies && replication.uncounted && { uncounted: true }),
     ...(tolerates && { tolerates }),
     holders,
     state: held >= wantedCopies ? 'held' : unfinishedState,
