@@ -72,10 +72,12 @@ export class HintDelivery extends WakeableWorker {
   async #deliver(owner: PeerId, signal: AbortSignal): Promise<boolean> {
     const { replica, peers } = this.#deps
     const keys = replica.hints.keysOf(owner, recordLimits.perMessage)
-    const deliverable = keys.filter((key) => this.#isOwnedBy(key, owner) && !this.#isBypassed(owner))
-    for (const key of keys) {
-      if (!deliverable.includes(key)) await this.#redirect(key, owner)
-    }
+    const isDeliverable = (key: string): boolean => this.#isOwnedBy(key, owner) && !this.#isBypassed(owner)
+    const deliverable = keys.filter(isDeliverable)
+
+    // Here and below, the changes of a batch start together, so that they share their commits.
+    const misdirected = keys.filter((key) => !isDeliverable(key))
+    await Promise.all(misdirected.map((key) => this.#redirect(key, owner)))
 
     for (const records of batches(deliverable, (key) => replica.bytesOf(key))) {
       const request: Request = {
@@ -92,10 +94,9 @@ export class HintDelivery extends WakeableWorker {
       if (!answer.isOwner) return false
 
       // `delivered` deletes the hint, unless the record has changed here since it was sent.
-      for (const [index, [key, sentBytes]] of records.entries()) {
-        const news = answer.news[index]
-        await replica.delivered(key, owner, sentBytes, news ?? undefined)
-      }
+      await Promise.all(
+        records.map(([key, sentBytes], at) => replica.delivered(key, owner, sentBytes, answer.news[at] ?? undefined)),
+      )
     }
 
     return keys.length === recordLimits.perMessage

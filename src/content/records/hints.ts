@@ -36,7 +36,7 @@ export class Hints {
 
   /** Up to `most` keys that an owner has missed. */
   keysOf(owner: PeerId, most: number): string[] {
-    return [...(this.#keysOf.get(owner) ?? [])].slice(0, most)
+    return this.#keysOf.get(owner)?.values().take(most).toArray() ?? []
   }
 
   ownersOf(key: string): ReadonlySet<PeerId> | undefined {
