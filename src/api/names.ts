@@ -16,6 +16,9 @@ const name = object({
   conflicts: list(nullable(text()), 'concurrently written values; null represents a removal'),
   acks: count('number of replies or durable writes counted'),
   wanted: count('number of replies or durable writes wanted'),
+  standIns: optional(
+    count('how many members stood in for owners to make the quorum; it may then not overlap an earlier or later one'),
+  ),
   stale: optional(flag('fewer than a quorum of owners replied, so a newer value may exist')),
   note: optional(text('after a write: a warning that no pin is known to keep the content that the value refers to')),
   olderMembers: optional(

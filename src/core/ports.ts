@@ -512,7 +512,13 @@ export interface Calls extends AsyncDisposable {
    * error is CALL_REFUSED with the handler's message, and its `cause` has the handler's code. The request must not
    * change before it is answered.
    */
-  call(peer: PeerId, request: Uint8Array, options?: Abortable & { timeoutMs?: number }): Promise<Uint8Array>
+  call(peer: PeerId, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>
+}
+
+export interface CallOptions extends Abortable {
+  timeoutMs?: number
+  /** Sends the request on a stream of its own, so that it does not queue behind the others. For rare, small requests. */
+  isUrgent?: boolean
 }
 
 /** Handles a peer's request. If it throws, the caller receives CALL_REFUSED. */

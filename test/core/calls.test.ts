@@ -46,6 +46,21 @@ test('an answer finds its request, whatever the order, over one stream', async (
   assert.equal(peers.netA.opened.length, 1)
 })
 
+test('an urgent request does not wait behind a full stream', async () => {
+  const blocked = Promise.withResolvers<Uint8Array>()
+  await using peers = await pair({ b: async (request) => (text(request) === 'bulk' ? await blocked.promise : request) })
+  const bulk = Array.from({ length: 2 * limits.callsInFlightMax }, () => peers.a.call(peers.toB, bytes('bulk')))
+
+  const answered: string[] = []
+  const ordinary = peers.a.call(peers.toB, bytes('ordinary')).then((answer) => answered.push(text(answer)))
+  void peers.a.call(peers.toB, bytes('urgent'), { isUrgent: true }).then((answer) => answered.push(text(answer)))
+  await peers.clock.settle()
+  assert.deepEqual(answered, ['urgent'])
+
+  blocked.resolve(bytes('done'))
+  await Promise.all([...bulk, ordinary])
+})
+
 test('many requests of one tick leave in one write, and so do their answers', async () => {
   await using peers = await pair()
   await peers.a.call(peers.toB, bytes('open'))

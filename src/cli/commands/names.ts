@@ -53,7 +53,9 @@ export const registerNames: Register = (parent) => {
     examples: ['potluck name rm team/handbook'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], flags) => {
       const info = await peer.names.remove(given, { ...writeOptionsOf(flags), signal })
-      await output.result(info, `${info.name}  removed  (${info.acks} of ${info.wanted})`)
+      // A value that was written concurrently stays, and conflicts with the removal.
+      const isGone = info.value === null
+      await output.result(info, isGone ? `${info.name}  removed  (${info.acks} of ${info.wanted})` : line(info))
       warn(output, info)
     }),
   })
@@ -285,8 +287,12 @@ function registerRecover(parent: Parameters<Register>[0]): void {
   })
 }
 
-function warn(output: Output, { stale, olderMembers }: NameInfo): void {
+function warn(output: Output, { stale, standIns, olderMembers }: NameInfo): void {
   if (stale) output.say('fewer peers answered than a quorum: there may be a newer value')
+  if (standIns)
+    output.say(
+      'warning: too few owners answered, and other members stood in for them; an earlier or later value may conflict with this one',
+    )
   if (olderMembers)
     output.say(
       `warning: strict operations are not safe across membership changes until these older members are upgraded: ${olderMembers.join(', ')}`,

@@ -10,7 +10,7 @@ import type { PeerId } from '../../core/peer.ts'
 import { encodeSet } from './encoding.ts'
 import { recordLimits } from './limits.ts'
 import type { Carried } from './messages.ts'
-import { type Asked, planOf, tooFewOwners } from './plan.ts'
+import { type Asked, needsSeveral, planOf, tooFewOwners } from './plan.ts'
 import { needOf } from './quorum.ts'
 import { quorumError } from './quorum-error.ts'
 import { QuorumReader } from './quorum-read.ts'
@@ -48,25 +48,30 @@ export class QuorumCoordinator {
   }
 
   /**
-   * The siblings that a write without a context replaces. An owner uses its local copy, and any other peer reads the
-   * key. A strict write reads even on an owner, so that without a majority it fails before storing anything that could
-   * spread later. Throws QUORUM_UNAVAILABLE.
+   * Finds the siblings that a write without a context replaces. Throws QUORUM_UNAVAILABLE.
+   *
+   * A write that requires several answers first reads at the same level. Its read then overlaps every earlier quorum,
+   * and without enough answers it fails before storing anything that could spread later. Any other write reads with
+   * best effort, unless this peer is an owner and `trustsReplica` is set.
    */
-  async present(key: string, asked: Asked): Promise<SiblingSet> {
-    if (asked.isStrict) {
+  async present(key: string, asked: Asked, { trustsReplica = false } = {}): Promise<Pick<Outcome, 'set' | 'standIns'>> {
+    const { membership, rings, replica } = this.#deps
+    const { level, isStrict, signal } = asked
+
+    if (isStrict) {
       const outcome = await this.read(key, asked, 'write')
-      if (!outcome.isEnough) {
-        const plan = planOf(this.#deps, key, asked, { asksAll: false })
-        throw quorumError(this.#deps, plan, outcome, asked, { what: 'write', isStored: false })
-      }
-      return outcome.set
+      if (outcome.isEnough) return outcome
+
+      const plan = planOf(this.#deps, key, asked, { asksAll: false })
+      throw quorumError(this.#deps, plan, outcome, asked, { what: 'write', isStored: false })
     }
 
-    const { self } = this.#deps.membership
-    if (this.#deps.rings.isOwner(partitionOf(key), self)) return this.#deps.replica.read(key)?.set ?? emptySet
+    if (needsSeveral(level)) return await this.read(key, { level, isStrict, signal }, 'write')
 
-    const { signal } = asked
-    return (await this.read(key, { level: undefined, isStrict: false, signal }, 'write')).set
+    const skipsRead = trustsReplica && rings.isOwner(partitionOf(key), membership.self)
+    if (skipsRead) return { set: replica.read(key)?.set ?? emptySet }
+
+    return await this.read(key, { level: undefined, isStrict, signal }, 'write')
   }
 
   /**

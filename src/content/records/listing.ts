@@ -11,7 +11,7 @@ import type { PeerId } from '../../core/peer.ts'
 import { decodeSet, decodeWrite } from './encoding.ts'
 import { invalid, RecordsError } from './errors.ts'
 import { shownPast } from './history.ts'
-import { recordLimits } from './limits.ts'
+import { recordLimits, recordTimes } from './limits.ts'
 import type { Carried, Request } from './messages.ts'
 import type { Replica } from './replica.ts'
 import { foundOf } from './results.ts'
@@ -56,9 +56,10 @@ export async function listRecords(
   const { after = '', limit = recordLimits.listed, target, signal } = options
   const most = Math.min(Math.max(1, limit), recordLimits.listed)
   const request: Request = { type: 'list', prefix, after, limit: most, target }
+  const callOptions = options.isUrgent ? { signal, isUrgent: true, timeoutMs: recordTimes.settleMs } : { signal }
 
   const askForPage = async (peer: PeerId): Promise<Page> => {
-    const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
+    const page = expect(await deps.peers.ask(peer, request, callOptions), 'records')
     const { epoch, isNew = false, isReceiving = false } = page
     return { ...checkedPage(deps, page, { prefix, after }), peer, epoch, isNew, isReceiving }
   }

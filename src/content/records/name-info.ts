@@ -4,8 +4,8 @@ import type { NameInfo } from '../../api/names.ts'
 import { namePrefix } from './name-targets.ts'
 import type { Found, PutResult, ShownSibling } from './types.ts'
 
-export function infoOf(found: Found & { acks: number; wanted: number; older?: string[] | undefined }): NameInfo {
-  const { key, siblings, winner, context, acks, wanted, stale, older } = found
+export function infoOf(found: Found & Pick<PutResult, 'acks' | 'wanted' | 'standIns' | 'older'>): NameInfo {
+  const { key, siblings, winner, context, acks, wanted, standIns, stale, older } = found
   const others = siblings.filter((sibling) => sibling !== winner && sibling.writeId !== winner?.writeId)
   return {
     name: key.slice(namePrefix.length),
@@ -15,6 +15,7 @@ export function infoOf(found: Found & { acks: number; wanted: number; older?: st
     conflicts: winner ? others.map(shownValue) : [],
     acks,
     wanted,
+    ...(standIns && { standIns }),
     ...(stale && { stale }),
     ...(older && { olderMembers: older }),
   }
@@ -24,9 +25,9 @@ export function infoOfListed(found: Found): NameInfo {
   return infoOf({ ...found, acks: 0, wanted: 0 })
 }
 
-export function infoOfWritten({ key, version, siblings, acks, wanted, older }: PutResult): NameInfo {
-  const winner = siblings.find(({ value }) => value !== undefined)
-  return infoOf({ key, siblings, winner, context: version, acks, wanted, older })
+export function infoOfWritten(written: PutResult): NameInfo {
+  const winner = written.siblings.find(({ value }) => value !== undefined)
+  return infoOf({ ...written, winner, context: written.version })
 }
 
 function shownValue({ value }: ShownSibling): string | null {

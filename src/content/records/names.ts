@@ -17,6 +17,7 @@ import { RecordsError } from './errors.ts'
 import { infoOf, infoOfListed, infoOfWritten, textOf, timeOf } from './name-info.ts'
 import { keyOf, quoted } from './name-keys.ts'
 import { fingerprintOf, namePrefix, targetOf } from './name-targets.ts'
+import { needsSeveral } from './plan.ts'
 import type { Records } from './records.ts'
 import type { Found, GetOptions, Level, PutOptions, RemoveOptions, StaleOptions } from './types.ts'
 
@@ -48,13 +49,17 @@ export class Names {
   /** Throws KEY_INVALID, NO_CONFLICT and what `Records.put` throws. */
   async set(name: string, value: string, { merge = false, ...options }: SetOptions = {}): Promise<NameInfo> {
     const key = keyOf(name)
-    if (!merge) return infoOfWritten(await this.#records.put(key, Buffer.from(value), options))
+    const bytes = Buffer.from(value)
+    // A conflict of names is shown and loses nothing, so a write without a level saves the round trip of a read.
+    if (!merge) return infoOfWritten(await this.#records.put(key, bytes, { ...options, trustsReplica: true }))
 
     const { siblings, context } = requireConclusive(await this.#records.get(key, readBefore(options)))
     if (siblings.length < 2)
       throw new RecordsError('NO_CONFLICT', `${quoted(name)} has no conflict to merge; set it without --merge`)
 
-    return infoOfWritten(await this.#records.put(key, Buffer.from(value), { ...options, context }))
+    // That read may have had fewer answers than a quorum. Without a context, the write reads at its own level.
+    const replacing = needsSeveral(options.w) ? options : { ...options, context }
+    return infoOfWritten(await this.#records.put(key, bytes, replacing))
   }
 
   /** Throws KEY_INVALID, NAME_NOT_FOUND and what `Records.remove` throws. */

@@ -11,9 +11,8 @@
 // Every message carries the sender's stamp. Some requests also name a `stamp` of their own, and are served only under
 // exactly that layout.
 
-import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Calls, Membership } from '../../core/ports.ts'
+import type { CallOptions, Calls, Membership } from '../../core/ports.ts'
 import { RecordsError, type RecordsErrorCode } from './errors.ts'
 import { type Answer, answers, isLayoutRequest, type Request, requests } from './messages.ts'
 import type { Rings } from './rings.ts'
@@ -29,8 +28,6 @@ export interface PeersDeps {
   local: (request: Request) => Promise<Answer>
 }
 
-type AskOptions = Abortable & { timeoutMs?: number }
-
 /** A sender's stamp that sorts above all real ones, so that the receiver never takes the sender for outdated. */
 const anyLayout = '~'
 
@@ -43,7 +40,7 @@ export class RecordsClient {
   }
 
   /** Throws RING_CHANGED, the member's refusal, or a transport error. */
-  async ask(peer: PeerId, request: Request, options: AskOptions = {}): Promise<Answer> {
+  async ask(peer: PeerId, request: Request, options: CallOptions = {}): Promise<Answer> {
     const { membership, layouts, local } = this.#deps
     if (peer === membership.self) return await local(request)
 
@@ -76,7 +73,7 @@ export class RecordsClient {
    * Sends a request. If the rings differ, the two peers exchange claims. Throws RING_CHANGED if that changes this
    * peer's ring or the rings still differ; the caller must then choose the recipients again.
    */
-  async #call(peer: PeerId, request: Request, senderStamp: string, options: AskOptions): Promise<Answer> {
+  async #call(peer: PeerId, request: Request, senderStamp: string, options: CallOptions): Promise<Answer> {
     const { membership, rings, layouts, calls } = this.#deps
     const { epoch, copies } = rings
     const reply = await calls.call(peer, this.#bytesOf(request, epoch, senderStamp), options)

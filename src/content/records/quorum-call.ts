@@ -60,8 +60,8 @@ export class QuorumCall {
   readonly #drained = Promise.withResolvers<void>()
   #hasEnded = false
   #inFlight = 0
-  /** Called whenever a request has been answered or has failed. `untilAnswers` sets it. */
-  #onSettled: (() => void) | undefined
+  /** Called whenever a request has been answered or has failed. `until` adds them. */
+  readonly #onSettled = new Set<() => void>()
 
   constructor(deps: QuorumCallDeps, options: QuorumCallOptions) {
     this.#deps = deps
@@ -88,18 +88,21 @@ export class QuorumCall {
     if (this.#inFlight > 0) await this.#drained.promise
   }
 
-  /** Waits until there are `count` answers, no request is outstanding, or `mostMs` has passed. */
-  async untilAnswers(count: number, mostMs: number): Promise<void> {
-    const isOver = (): boolean => this.answers.size >= count || this.#inFlight === 0
+  /** Waits until the answers satisfy `isMet`, no request is outstanding, or `mostMs` has passed. */
+  async until(isMet: (answers: ReadonlyMap<PeerId, Answer>) => boolean, mostMs: number): Promise<void> {
+    const isOver = (): boolean => isMet(this.answers) || this.#inFlight === 0
     if (isOver()) return
 
     const { promise, resolve } = Promise.withResolvers<void>()
-    this.#onSettled = () => {
+    const check = (): void => {
       if (isOver()) resolve()
     }
+    this.#onSettled.add(check)
     const cancel = this.#deps.clock.timer(mostMs, resolve)
+
     await promise
     cancel()
+    this.#onSettled.delete(check)
   }
 
   get #elapsedMs(): number {
@@ -151,6 +154,6 @@ export class QuorumCall {
     else if (!this.#hasEnded && isEnough(this.#options.plan, this.answers)) this.#finish(true)
 
     if (this.#inFlight === 0) this.#drained.resolve()
-    this.#onSettled?.()
+    for (const check of this.#onSettled) check()
   }
 }

@@ -7,8 +7,8 @@ import type { PeerId } from '../../core/peer.ts'
 import { encodeSet } from './encoding.ts'
 import { recordLimits } from './limits.ts'
 import type { Answer, Request } from './messages.ts'
-import { type Asked, planOf } from './plan.ts'
-import type { Plan } from './quorum.ts'
+import { type Asked, needsSeveral, planOf } from './plan.ts'
+import { ownersLacking, type Plan } from './quorum.ts'
 import type { QuorumCall } from './quorum-call.ts'
 import { quorumError } from './quorum-error.ts'
 import { QuorumSearch } from './quorum-search.ts'
@@ -43,6 +43,7 @@ export class QuorumReader {
     const call = newCall(this.#deps, plan, asked, knownAnswers, ask)
     const isEnough = await call.run()
     const outcome = outcomeOf(this.#deps, key, plan, call, isEnough)
+    const answered = new Set(call.answers.keys())
     if (!knownAnswers.has(self)) outcome.set = this.#withLocalCopy(key, outcome.set, call)
 
     if (mustReadFail(asked, call, isEnough))
@@ -54,10 +55,15 @@ export class QuorumReader {
     const isSettled = isForBestEffortWrite || (isEnough && isConclusive(currentGroup(plan), call.answers))
     if (!isSettled) {
       // Both steps add the values that they find to `outcome`. A search that stays in doubt clears `outcome.isEnough`.
-      const searched = isEnough ? await this.#search.searchInto(outcome, key, plan, asked) : new Map()
+      const searched = isEnough ? await this.#search.searchInto(outcome, key, plan, asked, what) : new Map()
       if (!outcome.isEnough)
         outcome.doubt = await this.#search.doubtOfAbsence(key, { plan, asked, call, searched }, outcome)
+
+      // Owners that were slower than their stand-ins may have answered the search.
+      for (const peer of searched.keys()) answered.add(peer)
     }
+
+    if (needsSeveral(asked.level) && outcome.isEnough) outcome.standIns = ownersLacking(plan, answered)
 
     this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
       log.debug(`could not update the outdated copies of record '${key}': ${sentenceOf(error)}`),

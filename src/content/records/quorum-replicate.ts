@@ -53,7 +53,7 @@ export class QuorumReplicator {
     // The required voters may be a single machine. If another owner is online, wait briefly for a second copy.
     const awake = currentOwners(plan).filter((peer) => membership.member(peer)?.liveness === 'alive')
     const wantsSecondCopy = isEnough && isAmongVoters && awake.length > 1
-    if (wantsSecondCopy) await call.untilAnswers(2, strictTimes.secondCopyMs)
+    if (wantsSecondCopy) await call.until(({ size }) => size >= 2, strictTimes.secondCopyMs)
 
     const outcome = { ...outcomeOf(this.#deps, key, plan, call, isEnough), set }
     if (!isEnough) throw quorumError(this.#deps, plan, outcome, asked, partialWrite)

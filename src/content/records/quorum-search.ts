@@ -36,13 +36,14 @@ export class QuorumSearch {
   /**
    * Asks members beyond the owners, because too few of the answering owners have received the key's partition. Merges
    * their copies into `outcome.set`, and returns their answers. If no value is found but one may exist, it sets
-   * `outcome.isEnough` to false.
+   * `outcome.isEnough` to false. A plain write does not need to know that: it goes on, and reports its stand-ins.
    */
   async searchInto(
     outcome: Outcome,
     key: string,
     plan: Plan,
     { level, isStrict, signal }: Asked,
+    what: 'read' | 'write',
   ): Promise<ReadonlyMap<PeerId, Answer>> {
     const { peers, rules, rings } = this.#deps
     const needsQuorum = needsSeveral(level)
@@ -60,6 +61,9 @@ export class QuorumSearch {
     const isSameRing = epoch === rings.epoch
     const isAbsenceProven = isExhaustive && isSameRing
     if (isAbsenceProven || hasValue(outcome)) return answers
+
+    const isForPlainWrite = what === 'write' && !isStrict
+    if (isForPlainWrite && isSameRing) return answers
 
     // A value may exist. Only a plain read that requires several answers fails here; the others report their doubt.
     outcome.isEnough = false
@@ -95,7 +99,8 @@ export class QuorumSearch {
       const isWorthWaiting = !asked.isStrict && currentOwners(plan).some(isSlow)
       if (!isWorthWaiting) return doubt
 
-      await abortable(call.untilAnswers(answerCount + 1, recordTimes.recordMs), asked.signal)
+      const nextAnswer = call.until(({ size }) => size > answerCount, recordTimes.recordMs)
+      await abortable(nextAnswer, asked.signal)
       if (call.answers.size === answerCount) return doubt
     }
   }

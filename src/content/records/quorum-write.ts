@@ -9,8 +9,8 @@ import type { PeerId } from '../../core/peer.ts'
 import { recordTimes } from './limits.ts'
 import type { Answer, Carried, Request } from './messages.ts'
 import { setsOf } from './peers.ts'
-import { type Asked, planOf } from './plan.ts'
-import type { Plan } from './quorum.ts'
+import { type Asked, needsSeveral, planOf } from './plan.ts'
+import { ownersLacking, type Plan } from './quorum.ts'
 import type { QuorumCall } from './quorum-call.ts'
 import { partialWrite, quorumError } from './quorum-error.ts'
 import { currentOwners, isBestEffort, leaveHints, newCall, noAnswer, outcomeOf, verified } from './quorum-steps.ts'
@@ -68,8 +68,16 @@ export class QuorumWriter {
       void issued.answer.then(() => leaveHints(this.#deps, key, issued.set, plan, call), handledElsewhere)
     }
 
+    // Only a quorum of owners is sure to overlap later ones, so give slow owners a moment to overtake their stand-ins.
+    const hasQuorum = isEnough && needsSeveral(asked.level)
+    if (hasQuorum) {
+      const waiting = call.until((answers) => ownersLacking(plan, answers) === 0, recordTimes.settleMs)
+      await abortable(waiting, asked.signal)
+    }
+
     const outcome = outcomeOf(this.#deps, key, plan, call, isEnough)
     if (!isEnough && !isBestEffort(asked)) throw quorumError(this.#deps, plan, outcome, asked, partialWrite)
+    if (hasQuorum) outcome.standIns = ownersLacking(plan, call.answers)
     return outcome
   }
 
@@ -80,7 +88,7 @@ export class QuorumWriter {
     announce(key, watching)
 
     const present = owners.filter((peer) => membership.member(peer)?.liveness !== 'dead')
-    await call.untilAnswers(present.length, recordTimes.hedgeMs).catch(noAnswer)
+    await call.until(({ size }) => size >= present.length, recordTimes.hedgeMs)
     const late = present.filter((peer) => peer !== membership.self && !call.answers.has(peer))
     announce(key, late)
   }

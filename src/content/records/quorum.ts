@@ -77,6 +77,12 @@ export function isEnough(plan: Plan, answered: Peers): boolean {
   return plan.groups.every((group) => countOf(group, plan, answered) >= group.need)
 }
 
+/** How many more owners the neediest group lacks. If a call has its quorum all the same, stand-ins have made it. */
+export function ownersLacking(plan: Plan, answered: Peers): number {
+  const lacking = plan.groups.map(({ owners, need }) => need - countIn(owners, answered))
+  return Math.max(0, ...lacking)
+}
+
 export function decide(plan: Plan, tally: Tally): Decision {
   const shortGroups = plan.groups.filter((group) => countOf(group, plan, tally.answered) < group.need)
 

@@ -67,6 +67,7 @@ import type {
 import { type Version, versionOf, type Write } from './version.ts'
 import type { WatchReporter } from './watch-reports.ts'
 import type { Gap } from './watchers.ts'
+import { withdraw } from './withdrawal.ts'
 
 const protocol = '/potluck/records/1.0.0'
 const writeIdBytes = 12
@@ -225,6 +226,17 @@ export class Records implements AsyncDisposable {
   /** Removes a key: a write without a value. Throws like `put`. */
   async remove(key: string, options: RemoveOptions = {}): Promise<PutResult> {
     return await this.#write(key, undefined, options)
+  }
+
+  /**
+   * Removes the version `context` of a key that grants an access, and tells every member. Returns those that have not
+   * confirmed it. Throws KEY_INVALID, VERSION_INVALID and the table's errors.
+   */
+  async withdraw(key: string, context: string, options: Abortable = {}): Promise<PeerId[]> {
+    requireKey(key)
+    const removal = await this.#sign(key, undefined, parseVersion(context))
+
+    return await withdraw(this.#components, removal, options)
   }
 
   /** Keys that begin with `prefix`, from all members that hold partitions. */
@@ -447,8 +459,13 @@ export class Records implements AsyncDisposable {
     const strictly = () => strict.write(request, { level, isStrict: true, signal }, options)
     const plainly = async () => {
       const asked: Asked = { level, isStrict: false, isQuiet: options.isQuiet, signal }
-      const seen = request.context ?? versionOf(await coordinator.present(key, asked))
-      return await coordinator.write(await request.sign(seen), asked)
+      if (request.context) return await coordinator.write(await request.sign(request.context), asked)
+
+      const present = await coordinator.present(key, asked, options)
+      const written = await coordinator.write(await request.sign(versionOf(present.set)), asked)
+
+      // If stand-ins made the quorum of the read, the write may have overlooked a value, wherever it was stored.
+      return { ...written, standIns: Math.max(present.standIns ?? 0, written.standIns ?? 0) }
     }
 
     const isStrictWrite = isStrict || request.expected !== undefined
@@ -489,16 +506,18 @@ export class Records implements AsyncDisposable {
 }
 
 function getResult(key: string, outcome: Outcome, { isStale }: { isStale: boolean }): GetResult {
-  const { set, acks, wanted, from, older, refusal } = outcome
+  const { set, acks, wanted, from, standIns, older, refusal } = outcome
   const result: GetResult = { ...foundOf(key, set), acks, wanted, from }
   if (isStale) result.stale = true
+  if (standIns) result.standIns = standIns
   if (older) result.older = older
   if (refusal) result.refusal = refusal
   return result
 }
 
-function putResult(key: string, { set, acks, wanted, from, older }: Outcome): PutResult {
+function putResult(key: string, { set, acks, wanted, from, standIns, older }: Outcome): PutResult {
   const result: PutResult = { key, version: contextOf(set), siblings: shownSiblings(set), acks, wanted, from }
+  if (standIns) result.standIns = standIns
   if (older) result.older = older
   return result
 }

@@ -90,6 +90,11 @@ export interface PutOptions extends Abortable {
   strict?: boolean
   /** The version that this write replaces, as returned by `get` or `put`. Default: the current version. */
   context?: string
+  /**
+   * Without `w` and `context`, an owner replaces what its own replica has, instead of reading the key first. A value
+   * that it has missed then stays as a sibling.
+   */
+  trustsReplica?: boolean | undefined
   /** Compare and set: write only if this is the present version (`none`: only if there is no value). Strict. */
   ifVersion?: string
   /** Tell only the owners. For a plain write that readers must find, but that has no news for a watcher. */
@@ -158,6 +163,8 @@ export interface GetResult extends Found {
   acks: number
   wanted: number
   from: Sources
+  /** For a level above one: how many stand-ins were needed to reach it. Quorums overlap only if there were none. */
+  standIns?: number
   /**
    * Members that run a version of potluck too old for layouts. With them, a strict operation is safe only while
    * membership is stable.
@@ -167,7 +174,7 @@ export interface GetResult extends Found {
   refusal?: string
 }
 
-export interface PutResult extends Pick<GetResult, 'older'> {
+export interface PutResult extends Pick<GetResult, 'older' | 'standIns'> {
   key: string
   /** The version after this write, for `context` and `ifVersion`. */
   version: string
@@ -248,6 +255,8 @@ export interface ListOptions extends StaleOptions {
   target?: number
   /** Also report which members have sent each key. */
   withCopies?: boolean
+  /** Do not queue behind other requests, and wait only briefly for each member. */
+  isUrgent?: boolean | undefined
 }
 
 export interface RecordCopy {

@@ -1,6 +1,6 @@
 // Request/response calls between peers for one protocol. All requests from one peer to another share one long-lived
 // stream, which is opened on demand and reopened by the next request if it breaks. Requests are never retried
-// automatically, since only the caller knows whether that is safe.
+// automatically, since only the caller knows whether that is safe. Urgent requests share a second stream.
 import type { Clock } from '../../base/clock.ts'
 import { sleep } from '../../base/clock.ts'
 import { waitCancelled } from '../../base/failures.ts'
@@ -8,7 +8,7 @@ import type { Log } from '../../base/log.ts'
 import { CoreError } from '../block.ts'
 import { limits } from '../limits.ts'
 import type { PeerId } from '../peer.ts'
-import type { AnswerCall, Calls, Channel, Network } from '../ports.ts'
+import type { AnswerCall, CallOptions, Calls, Channel, Network } from '../ports.ts'
 import { times } from '../times.ts'
 import { CallClient } from './client.ts'
 import { checkPayload } from './frames.ts'
@@ -41,6 +41,7 @@ class StreamCalls implements Calls {
   readonly #deps: CallsDeps
   readonly #options: CallsOptions
   readonly #clients = new Map<PeerId, CallClient>()
+  readonly #urgentClients = new Map<PeerId, CallClient>()
   /** For each incoming stream, a promise that settles when it has ended and its handlers have finished. */
   readonly #served = new Map<Channel, Promise<void>>()
   #stopServing = async () => {}
@@ -63,10 +64,12 @@ class StreamCalls implements Calls {
     this.#stopServing = await network.handle(protocol, { streamsMax: limits.callStreamsMax }, handle)
   }
 
-  async call(peer: PeerId, request: Uint8Array, options: Parameters<Calls['call']>[2] = {}): Promise<Uint8Array> {
+  async call(peer: PeerId, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     if (this.#closed) throw stoppingError()
     checkPayload(request, 'request')
-    return this.#clientFor(peer).call(request, options)
+
+    const clients = options.isUrgent ? this.#urgentClients : this.#clients
+    return this.#clientFor(peer, clients).call(request, options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -74,8 +77,8 @@ class StreamCalls implements Calls {
     return this.#closed
   }
 
-  #clientFor(peer: PeerId): CallClient {
-    const existingClient = this.#clients.get(peer)
+  #clientFor(peer: PeerId, clients: Map<PeerId, CallClient>): CallClient {
+    const existingClient = clients.get(peer)
     if (existingClient) return existingClient
 
     const { network, clock } = this.#deps
@@ -84,17 +87,17 @@ class StreamCalls implements Calls {
       {
         peer,
         onEnd: () => {
-          if (this.#clients.get(peer) === client) this.#clients.delete(peer)
+          if (clients.get(peer) === client) clients.delete(peer)
         },
       },
     )
 
-    this.#clients.set(peer, client)
+    clients.set(peer, client)
     return client
   }
 
   async #close(): Promise<void> {
-    for (const client of [...this.#clients.values()]) client.end(stoppingError())
+    for (const client of [...this.#clients.values(), ...this.#urgentClients.values()]) client.end(stoppingError())
     await this.#stopServing()
 
     const serving = [...this.#served]

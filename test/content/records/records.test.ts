@@ -108,8 +108,9 @@ test('a refusal names the operation, and suggests only options not yet tried', a
       () => records.put('k', bytes('no'), { strict: true }),
       /^this write .*; start .*'potluck forget .* without --strict$/,
     ],
+    [() => records.put('k', bytes('no'), { w: 'all' }), /^this write .* ask for fewer with -w$/],
     [
-      () => records.put('k', bytes('no'), { w: 'all' }),
+      () => records.put('k', bytes('no'), { w: 'all', context: 'none' }),
       /^this write .* ask for fewer with -w\. The write was not undone/,
     ],
     [() => records.get('k', { r: 'all' }), /^this read .* or ask for fewer with -r$/],

@@ -16,6 +16,6 @@ export async function writeWithoutLayout(
   if (expected) return await compareAndSet(deps, { key, sign, expected, asked })
 
   const present = await coordinator.present(key, asked)
-  const write = await sign(context ?? versionOf(present))
+  const write = await sign(context ?? versionOf(present.set))
   return await coordinator.write(write, asked)
 }
