@@ -42,7 +42,7 @@ const stepsDefaults = [
 ].join('; ')
 
 const bugsBySimulation = [
-  'records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes',
+  'records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs, minority-votes or local-context',
   'pins: held-too-soon, trims-too-soon or names-blindly',
   'pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity',
   'rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid',

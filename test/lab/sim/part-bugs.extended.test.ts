@@ -13,6 +13,7 @@ const recordSeeds = {
   'dots-per-key': 57,
   'two-proofs': 34,
   'minority-votes': 1,
+  'local-context': 2,
 }
 
 for (const bug of recordBugs) {

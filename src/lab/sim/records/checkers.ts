@@ -54,6 +54,7 @@ export function checkRecords(history: RecordHistory, ending: Ending, judged: Jud
   lostWrites(judged, past, ending)
   falseSiblings(judged, past, ending)
   resurrections(judged, past, ending)
+  falseConflicts(judged, past, ending)
   falseAbsences(judged, past, ending)
   missedByWatchers(judged, past, ending)
 
@@ -79,7 +80,7 @@ export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Endi
     if (outcome !== 'done' || kind === 'remove' || isWiped(operation, wiped)) continue
 
     const survivingWrites = past.closure(replicas.flatMap(({ owned }) => owned.get(key)?.values ?? []))
-    const isRemoved = removals.some((removal) => removal.key === key && past.before(removal.write).has(write))
+    const isRemoved = removals.some((removal) => removal.key === key && past.closure(removal.saw).has(write))
     const sentence = `#${id}: ${write} of ${key} was acknowledged by ${acknowledgedBy.join(' ')}; no owner has it or a write that replaced it`
     const isLost = !survivingWrites.has(write) && !isRemoved
     judge(isLost ? sentence : undefined, key)
@@ -121,6 +122,28 @@ export function resurrections(judged: Judged, past: Past, { replicas, wiped }: E
     const violation =
       revived && `${revived.peer} has ${write} of ${revived.key} again, which ${replacement} had replaced`
     judge(violation, revived?.key)
+  }
+}
+
+/**
+ * A quorum write replaces each value that a quorum of owners had acknowledged before it began: that value is neither
+ * in its result nor in the final state. Stand-ins and lost disks void this.
+ */
+export function falseConflicts(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
+  const judge = judged.checker('quorum writes in turn never conflict')
+  const finalValues = new Set(siblingsIn(replicas).map(({ write }) => write))
+  const byOwners = past.writes.filter(
+    ({ isQuorum, outcome, hadStandIns }) => isQuorum && outcome === 'done' && !hadStandIns,
+  )
+  const intact = byOwners.filter(({ acknowledgedBy }) => !acknowledgedBy.some((peer) => wiped.has(peer)))
+
+  for (const later of intact) {
+    const { id, key, values, startMs } = later
+    const earlier = intact.filter((other) => other.key === key && other.id < id && other.endMs <= startMs)
+    if (earlier.length === 0) continue
+
+    const kept = earlier.find(({ write }) => values.includes(write) || finalValues.has(write))
+    judge(kept && `#${id} did not replace ${kept.write} of ${key}, which #${kept.id} had written before`, key)
   }
 }
 

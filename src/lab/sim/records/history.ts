@@ -19,10 +19,14 @@ export interface Operation extends OperationBase {
    * bound.
    */
   readonly isGuess: boolean
-  /** For a get, the siblings that it returned. */
+  /** The siblings that a get returned, or that a write left. */
   values: readonly WriteName[]
   /** For a write, the names of the peers that acknowledged it. */
   acknowledgedBy: readonly string[]
+  /** True for a write that requires a quorum. */
+  readonly isQuorum: boolean
+  /** For such a write, true if stand-ins made the quorum. */
+  hadStandIns: boolean
 }
 
 export interface Begun {
@@ -34,6 +38,7 @@ export interface Begun {
   saw?: readonly WriteName[]
   /** True for a write without a context, which replaces whichever values the peer finds. */
   isGuess?: boolean
+  isQuorum?: boolean
 }
 
 export interface Ended {
@@ -43,6 +48,7 @@ export interface Ended {
   error?: string
   /** The siblings after a write. */
   left?: readonly WriteName[]
+  hadStandIns?: boolean
 }
 
 export class RecordHistory extends RunHistory<Operation> {
@@ -58,6 +64,8 @@ export class RecordHistory extends RunHistory<Operation> {
       isGuess: begun.isGuess ?? false,
       values: [],
       acknowledgedBy: [],
+      isQuorum: begun.isQuorum ?? false,
+      hadStandIns: false,
     }
     this.operations.push(operation)
     return operation
@@ -74,7 +82,8 @@ export class RecordHistory extends RunHistory<Operation> {
 
     operation.endMs = this.nowMs
     operation.outcome = ended.outcome
-    operation.values = ended.values ?? []
+    operation.values = ended.values ?? ended.left ?? []
+    operation.hadStandIns = ended.hadStandIns ?? false
     operation.acknowledgedBy = ended.acknowledgedBy ?? []
     operation.error = ended.error
   }
@@ -105,6 +114,7 @@ export function lineOf(operation: Operation): string {
   let result: string = outcome
   if (write === undefined && outcome === 'done') result += `: ${values.join(' ') || 'nothing'}`
   if (acknowledgedBy.length > 0) result += ` by ${acknowledgedBy.join(' ')}`
+  if (operation.hadStandIns) result += ' with stand-ins'
   if (error !== undefined) result += ` (${error})`
 
   return `#${id} ${spanOf(operation)} ${peer} ${request} -> ${result}`

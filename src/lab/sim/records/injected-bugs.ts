@@ -15,6 +15,7 @@ export const recordBugs = [
   'dots-per-key',
   'two-proofs',
   'minority-votes',
+  'local-context',
 ] as const
 export type RecordBug = (typeof recordBugs)[number]
 
@@ -36,7 +37,7 @@ export function rulesWithBug(bug: RecordBug | undefined): ReplaceRules | undefin
       return (real) => ({ ...real, nextDot: ({ store, set }) => ({ store, count: (set.seen.get(store) ?? 0) + 1 }) })
     case 'minority-votes':
       return (real) => ({ ...real, votesNeeded: () => 1 })
-    // The other bugs are injected into the disks or the admission.
+    // The other bugs are injected into the disks, the admission or the clients' writes.
     default:
       return undefined
   }

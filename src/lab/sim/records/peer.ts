@@ -6,10 +6,12 @@ import { codeOf } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
 import { runWorkers } from '../../../base/worker.ts'
 import { ringOf } from '../../../content/placement/ring.ts'
+import type { PutOptions } from '../../../content/records/types.ts'
 import { requireConclusive } from '../../../core/inconclusive.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { type ClusterComponents, openCluster, openMembership } from '../../../peer/node/cluster.ts'
+import { expectedByInvite } from '../../../peer/node/expected-members.ts'
 import type { StoredSecrets } from '../../../peer/node/stored-secrets.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
@@ -48,7 +50,8 @@ export async function startPeer(ports: MachinePorts, options: PeerOptions): Prom
   const { zone, capacity } = ports
   const rules = rulesWithBug(options.bug)
   const admission = admissionWithBug(options.bug, ports.admission)
-  const settings = { zone, capacity, copies: options.copies, isInvited: ports.invitedBy.length > 0 }
+  const isInvited = ports.invitedBy.length > 0
+  const settings = { zone, capacity, copies: options.copies, isInvited, expected: isInvited ? expectedByInvite : 0 }
 
   await using scope = new Scope()
   const components = scope.use(
@@ -56,7 +59,7 @@ export async function startPeer(ports: MachinePorts, options: PeerOptions): Prom
   )
   const rotations = ports.secrets && (await startRotations(scope, ports, ports.secrets, components))
   scope.defer(meetInviters(ports))
-  return new RecordsProgram(components, ports, { rotations, copies: options.copies, opened: scope.move() })
+  return new RecordsProgram(components, ports, { ...options, rotations, opened: scope.move() })
 }
 
 async function startRotations(
@@ -115,14 +118,16 @@ class RecordsProgram implements Program {
   readonly #components: ClusterComponents
   readonly #ports: MachinePorts
   readonly #rotations: Rotations | undefined
+  readonly #bug: RecordBug | undefined
   #copies: number
   readonly #scope: Scope
 
   constructor(
     components: ClusterComponents,
     ports: MachinePorts,
-    { rotations, copies, opened }: { rotations: Rotations | undefined; copies: number; opened: Scope },
+    { rotations, copies, bug, opened }: PeerOptions & { rotations: Rotations | undefined; opened: Scope },
   ) {
+    this.#bug = bug
     this.#rotations = rotations
     this.#copies = copies
     this.#scope = opened
@@ -137,10 +142,14 @@ class RecordsProgram implements Program {
     return { values: valuesOf(found.siblings), context: found.context }
   }
 
-  async write(key: string, { value, context, strict, isConditional }: ClientWrite): Promise<Written> {
+  async write(key: string, { value, context, strict, isConditional, isQuorum }: ClientWrite): Promise<Written> {
     const { records } = this.#components
     const seen = (context as string | undefined) ?? 'none'
-    const options = { ...precedenceOf(seen, { isConditional }), ...(strict && { strict }) }
+    const options: PutOptions = { ...precedenceOf(seen, { isConditional }), ...(strict && { strict }) }
+    if (isQuorum) options.w = 'quorum'
+
+    const skipsRead = this.#bug === 'local-context' && isQuorum && records.isOwner(key)
+    if (skipsRead) options.context = records.peek(key).context
 
     const written =
       value === undefined
@@ -148,7 +157,7 @@ class RecordsProgram implements Program {
         : await records.put(key, new TextEncoder().encode(value), options)
 
     const acknowledgedBy = [...written.from.owners, ...written.from.standIns].map((peer) => this.#ports.nameOf(peer))
-    return { acknowledgedBy, left: valuesOf(written.siblings) }
+    return { acknowledgedBy, left: valuesOf(written.siblings), hadStandIns: written.standIns !== undefined }
   }
 
   async list(): Promise<string[]> {

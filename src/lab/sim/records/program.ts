@@ -21,6 +21,8 @@ export interface ClientWrite {
   strict: boolean
   /** Writes only if the key has not changed since `context` was read. */
   isConditional: boolean
+  /** Requires a quorum of answers. */
+  isQuorum?: boolean
 }
 
 export interface Written {
@@ -28,6 +30,8 @@ export interface Written {
   acknowledgedBy: string[]
   /** The values of all siblings after the write, including its own. */
   left: string[]
+  /** True if the write had its quorum only because stand-ins counted. */
+  hadStandIns?: boolean
 }
 
 export interface Program extends Leaving {

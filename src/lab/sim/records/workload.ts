@@ -36,6 +36,7 @@ interface WriteRequest {
   strict: boolean
   /** The read whose values the write replaces. `unread` replaces whatever the peer finds, and undefined nothing. */
   seen: Seen | 'unread' | undefined
+  isQuorum?: boolean
 }
 
 export class Workload extends Clients<Program, Operation> {
@@ -65,6 +66,7 @@ export class Workload extends Clients<Program, Operation> {
     else if (roll < 0.3) void this.#overwrite(peer, strict)
     else if (roll < 0.38) void this.#get(peer, this.#pickWrittenKey(), false, 'quorum get')
     else if (roll < 0.5) void this.#get(peer, this.#pickKey(), strict)
+    else if (roll < 0.58) void this.#writeInTurn(peer)
     else if (roll < 0.9) void this.#put(peer, this.#pickKey(), strict)
     else if (roll < 0.97) void this.#remove(peer, this.#pickKey(), strict)
     else void this.#list(peer)
@@ -122,6 +124,21 @@ export class Workload extends Clients<Program, Operation> {
     await this.#write(peer, { kind: 'put', key, strict, seen: 'unread' })
   }
 
+  /** Quorum writes without a context, each through another peer as soon as the one before has returned. */
+  async #writeInTurn(first: Peer): Promise<void> {
+    const key = `turns/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
+
+    let peer = first
+    do {
+      const kind = this.#random.unit() < 0.3 ? 'remove' : 'put'
+      await this.#write(peer, { kind, key, strict: false, seen: 'unread', isQuorum: true })
+
+      const others = this.awake().filter((other) => other !== peer)
+      if (others.length === 0) return
+      peer = pick(this.#random, others)
+    } while (this.#random.unit() < 0.6)
+  }
+
   /** Updates a counter with a strict read and a compare-and-set. */
   async #updateCounter(peer: Peer): Promise<void> {
     const key = `count/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
@@ -146,7 +163,7 @@ export class Workload extends Clients<Program, Operation> {
     return this.#lastReads.get(`${other.name} ${key}`)
   }
 
-  async #write(peer: Peer, { kind, key, strict, seen }: WriteRequest): Promise<void> {
+  async #write(peer: Peer, { kind, key, strict, seen, isQuorum = false }: WriteRequest): Promise<void> {
     const program = peer.run?.program
     if (!program) return
 
@@ -156,13 +173,14 @@ export class Workload extends Clients<Program, Operation> {
     const saw = isGuess ? [] : (seen?.values ?? [])
     const context = isGuess ? seen : seen?.context
 
-    const { operation, returned } = this.#begin(peer, program, { kind, key, strict, write, saw, isGuess })
+    const { operation, returned } = this.#begin(peer, program, { kind, key, strict, write, saw, isGuess, isQuorum })
     try {
       const written = await program.write(key, {
         value: kind === 'remove' ? undefined : write,
         context,
         strict,
         isConditional: kind === 'cas',
+        isQuorum,
       })
       this.#history.end(operation, { outcome: 'done', ...written })
     } catch (error) {
