@@ -5,6 +5,7 @@ import * as commands from '../advice/commands.ts'
 import type { Liveness, MemberState } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { type Role, roles } from '../core/rights.ts'
+import { unconfirmed } from './confirmation.ts'
 import { addresses } from './content.ts'
 import { finding } from './findings.ts'
 import { converted } from './folder-conversion.ts'
@@ -102,7 +103,7 @@ export const joined = object({
 })
 export type Joined = TypeOf<typeof joined>
 
-const rotated = object({
+const rotatedFields = {
   generation: count('number of times the secret has been replaced'),
   reached: list(text<PeerId>(), 'members that have the new secret'),
   missed: list(text<PeerId>(), 'members that did not answer'),
@@ -123,7 +124,8 @@ const rotated = object({
       'the IDs of the recovery kits of the excluded machines, which get no new keys until a reader confirms them',
     ),
   ),
-})
+}
+const rotated = object(rotatedFields)
 export type Rotated = TypeOf<typeof rotated>
 
 const roleChanged = object({
@@ -131,6 +133,7 @@ const roleChanged = object({
   role: word(roles),
   previous: word(roles),
   rotated: optional(rotated),
+  unconfirmed,
 })
 export type RoleChanged = TypeOf<typeof roleChanged>
 
@@ -187,6 +190,7 @@ const leaveResult = object({
   endingKeys,
   endingUploads,
   keptKeys: optional(list(text(), 'the names of the access keys that another admin has taken over')),
+  unconfirmed,
 })
 export type Left = TypeOf<typeof leaveResult>
 
@@ -232,7 +236,7 @@ export const clusterOperations = {
     allows: 'manage',
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
     options: { acceptLoss: optional(flag('forget the member even if it is the only reader of a private folder')) },
-    result: object({ peerId: text<PeerId>(), hub: optional(flag('the peer is a hub, not a member')) }),
+    result: object({ peerId: text<PeerId>(), hub: optional(flag('the peer is a hub, not a member')), unconfirmed }),
   }),
   recover: operation({
     path: 'recover',
@@ -316,7 +320,7 @@ export const clusterOperations = {
     summary: 'Replace the cluster secret and distribute it to the members',
     allows: 'manage',
     options: { exclude: optional(list(text(), 'names or peer IDs of members to exclude immediately')) },
-    result: rotated,
+    result: object({ ...rotatedFields, unconfirmed }),
   }),
 }
 

@@ -3,6 +3,7 @@
 
 import * as commands from '../advice/commands.ts'
 import type { PeerId } from '../core/peer.ts'
+import { unconfirmed } from './confirmation.ts'
 import { byName } from './folder-files.ts'
 import { leftOutFiles } from './folder-restore.ts'
 import { operation, positional } from './operation.ts'
@@ -39,6 +40,7 @@ const accessChangeResult = object({
   peerId: text<PeerId>(),
   changed: flag('false if nothing needed to change'),
   readers,
+  unconfirmed,
 })
 
 export const recoveredFields = {

@@ -1,5 +1,6 @@
 // Operations on access keys, with which other programs use the cluster over S3, WebDAV, Kubo's RPC and the Pinning
 // Service API.
+import { unconfirmed } from './confirmation.ts'
 import { allowPartial } from './listing.ts'
 import { operation, positional } from './operation.ts'
 import { flag, list, nullable, object, optional, type TypeOf, text } from './schema.ts'
@@ -70,6 +71,6 @@ export const keyOperations = {
     summary: 'Revoke an access key on all machines',
     allows: 'manage',
     positional: positional<[name: string]>({ name: text('name or ID of the key') }),
-    result: object({ name: text(), id: text() }),
+    result: object({ name: text(), id: text(), unconfirmed }),
   }),
 }

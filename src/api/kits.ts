@@ -3,6 +3,7 @@
 
 import * as commands from '../advice/commands.ts'
 import type { PeerId } from '../core/peer.ts'
+import { unconfirmed } from './confirmation.ts'
 import { finding } from './findings.ts'
 import { recoveredFields } from './folder-access.ts'
 import { operation, positional } from './operation.ts'
@@ -74,7 +75,7 @@ export type KitRestored = TypeOf<typeof restoreResult>
 const key = text(`the key that \`${commands.kitCreate()}\` printed`)
 const from = optional(text('host, host:port or multiaddr of a holder, asked besides those in the key'))
 const byId = positional<[id: string]>({ id: text('the ID of a kit') })
-const changeResult = object({ ...fields, changed: flag('false if nothing needed to change'), unreached })
+const changeFields = { ...fields, changed: flag('false if nothing needed to change'), unreached }
 
 export const kitOperations = {
   create: operation({
@@ -106,14 +107,14 @@ export const kitOperations = {
       'Confirm a recovery kit made by a machine that has lost access; the kit gets the keys of all private folders that this machine can read. Also records a kit made with `preview` as stored',
     allows: 'manage',
     positional: byId,
-    result: changeResult,
+    result: object(changeFields),
   }),
   revoke: operation({
     path: 'kit/revoke',
     summary: 'Revoke a recovery kit: holders refuse it, and it gets no new keys',
     allows: 'manage',
     positional: byId,
-    result: changeResult,
+    result: object({ ...changeFields, unconfirmed }),
   }),
   restore: operation({
     path: 'kit/restore',

@@ -16,6 +16,7 @@ import { isInteractive } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
+import { sayUnconfirmed } from '../unconfirmed.ts'
 import { choosePrivate } from './folder-questions.ts'
 import { inviteFriend } from './invite-friend.ts'
 import { registerJoin } from './join.ts'
@@ -233,6 +234,7 @@ async function rotate({ peer, output, signal }: OnPeer, excluded: string[]): Pro
     )
   for (const line of affectedLines(rotated)) output.say(line)
   output.say(hubsText(hasExcluded))
+  sayUnconfirmed(output, rotated, hasExcluded ? 'accept the excluded machines' : 'accept earlier invites')
 }
 
 function hubsText(hasExcluded: boolean): string {

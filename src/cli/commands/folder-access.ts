@@ -12,6 +12,7 @@ import { leftOutTexts, lossReasons } from '../../peer/operations/folders/recover
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
+import { sayUnconfirmed } from '../unconfirmed.ts'
 
 export const keyAdvice = (name: string): string =>
   `run '${commands.folderKey(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder ('${commands.kitCreate()}' prints one key for all private folders)`
@@ -39,6 +40,7 @@ export const registerFolderAccess: Register = (folder) => {
       const access = flags.readOnly ? 'read' : 'read and write'
       await output.result(granted, `${granted.peerId} can ${access} ${granted.name}`)
       output.say(`on that machine: ${commands.folderOpen(granted.name)}`)
+      if (flags.readOnly) sayUnconfirmed(output, granted, 'accept changes from that machine')
     }),
   })
 
@@ -57,6 +59,7 @@ export const registerFolderAccess: Register = (folder) => {
         )
       if (!revoked.readers.some(({ recoveryKey }) => recoveryKey))
         output.say(`on a machine that can read the folder, ${keyAdvice(revoked.name)}`)
+      sayUnconfirmed(output, revoked, 'share changes with that machine')
     }),
   })
 

@@ -4,6 +4,7 @@ import * as commands from '../../advice/commands.ts'
 import type { KeyInfo } from '../../api/keys.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { partialFlag, partialOf } from '../partial.ts'
+import { sayUnconfirmed } from '../unconfirmed.ts'
 
 export const registerKeys: Register = (parent) => {
   const key = parent.command('key').description('manage access keys, with which other programs use the cluster')
@@ -69,9 +70,8 @@ export const registerKeys: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const removed = await peer.keys.remove(name, { signal })
       await output.result(removed, `${removed.name}  is revoked`)
-      output.say(
-        'a machine that is disconnected accepts the key until it reconnects; run this command there to revoke the key at once',
-      )
+      sayUnconfirmed(output, removed, 'accept the key')
+      if (removed.unconfirmed?.length > 0) output.say('run this command there to revoke the key at once')
     }),
   })
 }

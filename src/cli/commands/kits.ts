@@ -15,6 +15,7 @@ import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
+import { sayUnconfirmed } from '../unconfirmed.ts'
 
 const fromFlag: [string, string] = [
   '--from <address>',
@@ -77,7 +78,7 @@ export const registerKits: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [id = '']) => {
       const revoked = await peer.kits.revoke(id, { signal })
       await output.result(revoked, lineOf(revoked))
-      sayUnreached(output, revoked.unreached, 'still accept the kit')
+      sayUnconfirmed(output, { unconfirmed: revoked.unreached }, 'accept the kit')
     }),
   })
 

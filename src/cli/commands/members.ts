@@ -10,6 +10,7 @@ import { parseRole } from '../../peer/home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { endingKeysText, unpinnedWarning, uploadText } from '../pin-text.ts'
+import { sayUnconfirmed } from '../unconfirmed.ts'
 import { sayRotated } from './rotation-text.ts'
 
 const accessKeysEnded = `access keys created on that machine no longer work; '${commands.keyLs()}' on a member marks them, '${commands.keyKeep('NAME')}' takes one over, and '${commands.keyCreate('NAME')}' makes a new one`
@@ -60,6 +61,7 @@ export const registerMembers: Register = (parent) => {
           `a private folder that only that machine could read now opens only with its recovery key ('${commands.folderRecover()}') or a recovery kit ('${commands.kitRestore()}')`,
         )
       output.say(accessKeysEnded)
+      sayUnconfirmed(output, forgotten, 'accept that machine and its access keys')
     }),
   })
 }
@@ -83,6 +85,7 @@ const registerLeave: Register = (parent) =>
       await output.result(left, 'left: the other members now have all the data that this machine stored for them')
 
       for (const line of keyLines(left, keepKeys === true)) output.say(line)
+      if (left.endingKeys) sayUnconfirmed(output, left, 'accept the keys that have ended')
       for (const upload of left.endingUploads ?? [])
         output.say(`warning: ${uploadText(upload)} has ended; its client must start it again`)
       for (const { message } of left.unshared ?? [])
@@ -121,6 +124,7 @@ const registerRole: Register = (parent) =>
 
       if (changed.rotated) sayRotated(output, changed.rotated)
       for (const warning of demotionWarnings(changed)) output.say(warning)
+      sayUnconfirmed(output, changed, 'go by the previous role')
     }),
   })
 

@@ -145,11 +145,14 @@ export class AccessKeys implements PeerKeys {
       const entry = await findKey(this.#deps, name, { signal })
       if (entry.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
 
-      await records.remove(keyPrefix + entry.id, { signal })
+      // The cache watches the records, so the key ends here as soon as its removal is stored.
+      const silent = await records.withdraw(keyPrefix + entry.id, entry.version, { signal })
       this.#cache.delete(entry.id)
       this.onChange(entry.id)
 
-      return { name: entry.key.name, id: entry.id }
+      const worksElsewhere = mayBeKept(entry.key)
+      const unconfirmed = silent.filter((peer) => worksElsewhere || peer === entry.maker)
+      return { name: entry.key.name, id: entry.id, unconfirmed }
     })
 
   /** Takes over a key that has ended: this machine becomes its maker, and the secret stays the same. */

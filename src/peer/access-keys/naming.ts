@@ -35,7 +35,7 @@ export function apiFieldsOf(
   return { isApi: true, isKept: true }
 }
 
-export function named(all: readonly Known[], name: string): Known {
+export function named<Key extends Known>(all: readonly Key[], name: string): Key {
   const found = all.filter(({ id, key }) => id === name || key.name === name)
   if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; '${commands.keyLs()}' shows all`)
   if (found.length > 1)

@@ -117,6 +117,11 @@ export interface Known {
   atMs: number
 }
 
+/** A key with the version of its record. A write that replaces only this version cannot undo a later removal. */
+export interface FoundKey extends Known {
+  version: string
+}
+
 /** The reasons why a key can stop working on all machines without having been removed. */
 export const endings = {
   makerGone: 'the machine that made it is no longer a member',

@@ -3,7 +3,7 @@
 import type { KeyInfo } from '../../api/keys.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { RecordsError } from '../../content/records/errors.ts'
-import type { Found, PutOptions } from '../../content/records/types.ts'
+import type { Found, ListOptions, PutOptions } from '../../content/records/types.ts'
 import {
   acceptPartial,
   type Concluded,
@@ -22,10 +22,10 @@ import { infoOf } from './key-status.ts'
 import { invalid, named, newSecret } from './naming.ts'
 import {
   adminKeyContext,
+  type FoundKey,
   idOf,
   isKeyId,
   type KeyTerms,
-  type Known,
   keyPrefix,
   type StoredKey,
   storedKeys,
@@ -42,18 +42,25 @@ export async function readKeyRecord(deps: AccessKeysDeps, id: string): Promise<F
   throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true })
 }
 
-export async function readAllKeys(deps: AccessKeysDeps, { signal }: Abortable): Promise<Concluded<Known[]>> {
-  const pages = await Array.fromAsync(pagesBelow(deps.needMember().records, keyPrefix, { signal }))
+export async function readAllKeys(
+  deps: AccessKeysDeps,
+  { signal, isUrgent }: Pick<ListOptions, 'signal' | 'isUrgent'>,
+): Promise<Concluded<FoundKey[]>> {
+  const pages = await Array.fromAsync(pagesBelow(deps.needMember().records, keyPrefix, { signal, isUrgent }))
   const found = joinReads(pages.map((page) => mapRead(page, ({ entries }) => entries)))
   return mapRead(found, (entries) => entries.flatMap((entry) => decodeKeyRecord(entry) ?? []))
 }
 
 /** Finds a key by name or ID. One that is found can be removed however many members are away. */
-export async function findKey(deps: AccessKeysDeps, name: string, options: Abortable): Promise<Known> {
-  const read = await readAllKeys(deps, options)
-  const isFound = acceptPartial(read).some(({ id, key }) => id === name || key.name === name)
-  const all = isFound ? acceptPartial(read) : requireConclusive(read)
+export async function findKey(deps: AccessKeysDeps, name: string, { signal }: Abortable): Promise<FoundKey> {
+  const hasKey = (read: Concluded<FoundKey[]>): boolean =>
+    acceptPartial(read).some(({ id, key }) => id === name || key.name === name)
 
+  // A leaked key must end at once, so slow members are waited for only if the others do not have it.
+  let read = await readAllKeys(deps, { signal, isUrgent: true })
+  if (!hasKey(read)) read = await readAllKeys(deps, { signal })
+
+  const all = hasKey(read) ? acceptPartial(read) : requireConclusive(read)
   return named(all, name)
 }
 
@@ -86,7 +93,7 @@ export async function writeKey(
   terms: KeyTerms & Partial<StoredKey>,
   signal: AbortSignal,
   secret = newSecret(deps.random),
-  options: PutOptions = {},
+  options: PutOptions = { context: 'none' },
 ): Promise<KeyInfo & { secret: string }> {
   const { records, keys, envelopes, members } = deps.needMember()
 
@@ -117,7 +124,7 @@ export async function writeKey(
 }
 
 /** Decodes a key's record. Undefined if it is malformed or removed; a removal wins over a concurrent write. */
-export function decodeKeyRecord({ key, siblings }: Found): Known | undefined {
+export function decodeKeyRecord({ key, siblings, context }: Found): FoundKey | undefined {
   const [first] = siblings
   if (!first?.value || hasRemoval(siblings)) return undefined
 
@@ -127,6 +134,7 @@ export function decodeKeyRecord({ key, siblings }: Found): Known | undefined {
       key: storedKeys.decode(first.value),
       maker: first.author,
       atMs: first.atMs,
+      version: context,
     }
   } catch {
     return undefined

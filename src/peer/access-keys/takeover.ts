@@ -49,7 +49,8 @@ export async function keepKey(
   const handedOverBy = key.handedOverBy?.filter((peer) => !members.isForgotten(peer))
 
   const terms = { ...key, ...narrowed, isKept: true, handedOverBy }
-  const { secret: _, ...info } = await writeKey(deps, terms, signal, secret.text)
+  // With the context, a removal of the key since it was read stays in force.
+  const { secret: _, ...info } = await writeKey(deps, terms, signal, secret.text, { context: entry.version })
   cache.delete(entry.id)
 
   return { ...info, changed: true }

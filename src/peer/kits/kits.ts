@@ -8,20 +8,19 @@
 import * as commands from '../../advice/commands.ts'
 import type { KitCreated, KitInfo } from '../../api/kits.ts'
 import type { Peer } from '../../api/operations.ts'
-import { type Abortable, withDeadline } from '../../base/abort.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { logged } from '../../base/failures.ts'
 import { CoreError } from '../../core/block.ts'
-import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { timeOf } from '../../core/units.ts'
 import { formatKitKey } from '../../folders/private/kit-key.ts'
 import { lettersOf, secretBytes, seedOf } from '../../folders/private/recovery-key.ts'
 import { packAddress } from '../../network/p2p/packed-address.ts'
 import { getsKeys, kitIdOf } from '../../network/rights/kits.ts'
-import { ledgerTimes } from '../../network/rights/limits.ts'
 import { type Kit, levelIn } from '../../network/rights/state.ts'
 import { NodeError } from '../home/errors.ts'
 import { catchUp } from '../node/catch-up.ts'
+import { confirmRights } from '../node/confirm-rights.ts'
 import { awaited, awaitedHere, isUnconfirmed } from '../node/kits.ts'
 import type { Online } from '../node/online.ts'
 import type { AccessDeps } from '../operations/folders/access.ts'
@@ -46,7 +45,11 @@ export function peerKits(deps: KitsDeps): Peer['kits'] {
           yield await infoOf(online, statementId, signal)
       }),
     confirm: (id, options = {}) => operations.run(options, (signal) => confirmOrRevoke(deps, id, 'confirm', signal)),
-    revoke: (id, options = {}) => operations.run(options, (signal) => confirmOrRevoke(deps, id, 'revoke', signal)),
+    revoke: (id, options = {}) =>
+      operations.run(options, async (signal) => {
+        const revoked = await confirmOrRevoke(deps, id, 'revoke', signal)
+        return { ...revoked, unconfirmed: revoked.unreached }
+      }),
     check: (key, options = {}) => operations.run(options, (signal) => checkKit(deps, key, { ...options, signal })),
     restore: (key, path, options = {}) =>
       operations.run(options, (signal) => restoreKit(deps, key, path, { ...options, signal })),
@@ -127,11 +130,16 @@ async function confirmOrRevoke(
   kind: 'confirm' | 'revoke',
   signal: AbortSignal,
 ): Promise<KitInfo & { changed: boolean; unreached: PeerId[] }> {
-  const online = await upToDate(deps, signal)
+  const id = lettersOf(String(typedId).trim().toLowerCase())
+  const kitIn = ({ components }: Online): [string, Kit] | undefined =>
+    components.ledger.state.kits.entries().find(([candidate]) => kitIdOf(candidate) === id)
+
+  // A known kit is revoked here at once, without waiting for news from the other members.
+  const isReady = kind === 'revoke' && kitIn(deps.needOnline()) !== undefined
+  const online = isReady ? deps.needOnline() : await upToDate(deps, signal)
   const { ledger } = online.components
 
-  const id = lettersOf(String(typedId).trim().toLowerCase())
-  const [statementId, kit] = ledger.state.kits.entries().find(([candidate]) => kitIdOf(candidate) === id) ?? []
+  const [statementId, kit] = kitIn(online) ?? []
   // The error does not echo the input, which may be the kit's secret key.
   if (!statementId || !kit)
     throw new NodeError('KIT_UNKNOWN', `there is no kit with this ID; '${commands.kitLs()}' shows all`)
@@ -174,21 +182,7 @@ async function distributeKeys({ needOnline, clock }: AccessDeps, signal: AbortSi
     if (levelIn(ledger.state, folder, members.self) !== 'none') await keys.handOut(folder)
   }
 
-  const isSynced = async ({ peer, liveness }: Member): Promise<boolean> => {
-    if (liveness === 'dead') return false
-
-    const sync = (signal: AbortSignal) => ledger.syncWith(peer, { signal })
-    try {
-      await withDeadline(clock, ledgerTimes.pushMs, 'sending a kit', sync, { signal })
-      return true
-    } catch {
-      return false
-    }
-  }
-
-  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  const outcomes = await Promise.all(others.map(isSynced))
-  return others.filter((_, at) => !outcomes[at]).map(({ peer }) => peer)
+  return await confirmRights(needOnline(), { clock, signal })
 }
 
 async function infoOf(online: Online, statementId: string, signal: AbortSignal): Promise<KitInfo> {

@@ -1,7 +1,7 @@
 // Removes other machines from a cluster: forgets a lost member, or replaces the cluster secret, which also locks out
 // the machines that are excluded. The ledger is the signed history of roles.
 import * as commands from '../../advice/commands.ts'
-import type { Rotated } from '../../api/cluster.ts'
+import type { Peer } from '../../api/operations.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
@@ -9,6 +9,7 @@ import type { PeerId } from '../../core/peer.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireMayBeForgotten } from './access/role-checks.ts'
 import type { Components } from './assemble.ts'
+import { confirmRights } from './confirm-rights.ts'
 import { affectedBy } from './kits.ts'
 import type { MachineNames } from './machines.ts'
 import { admittedNamed } from './membership.ts'
@@ -37,10 +38,10 @@ async function waitUntilProbed(
 
 /** Throws REQUEST_INVALID for this peer itself or a live member, REF_NOT_FOUND for a non-member, and ROLE_REFUSED. */
 export async function forgetMember(
-  { components, machines, folders, host }: Online,
+  { components, machines, folders, host, log }: Online,
   given: string,
   { signal, acceptLoss, clock }: Abortable & { clock: Clock; acceptLoss?: boolean | undefined },
-): Promise<{ peerId: PeerId }> {
+): ReturnType<Peer['forget']> {
   const { members } = components
   const peer = admittedNamed(components, machines.names, given)
   await waitUntilProbed({ components, host }, peer, { clock, signal })
@@ -60,7 +61,7 @@ export async function forgetMember(
   if (acceptLoss !== true) await requireMayBeForgotten({ ledger: components.ledger, folders }, peer, { signal })
   await abortable(members.forget(peer), signal)
 
-  return { peerId: peer }
+  return { peerId: peer, unconfirmed: await confirmRights({ components, log }, { clock, signal }) }
 }
 
 /** Replaces the secret and forgets the excluded machines. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
@@ -68,7 +69,7 @@ export async function rotateSecret(
   { rotations, components, host, machines, folders, log }: Online,
   exclude: readonly string[],
   { clock, signal }: Abortable & { clock: Clock },
-): Promise<Rotated> {
+): ReturnType<Peer['rotate']> {
   if (!rotations) throw new NodeError('CONFIG_INVALID', 'an open network has no secret that could be replaced')
 
   // `formation.require` throws while this machine has yet to meet some members, who would not get the new secret. With
@@ -87,12 +88,14 @@ export async function rotateSecret(
   }
 
   const rotated = await rotations.rotate({ exclude: excluded }, { signal })
-  if (excluded.length === 0) return rotated
+  if (excluded.length === 0) return { ...rotated, unconfirmed: rotated.missed }
 
   // In a cluster without roles, this step ends the excluded machines' access to private folders. Only log a failure,
   // because the background worker tries again.
   await folders?.private.step().catch(logged(log, 'end the access of excluded machines', signal))
-  return { ...rotated, ...affectedBy(components, excluded) }
+
+  const unconfirmed = await confirmRights({ components, log }, { clock, missed: rotated.missed, signal })
+  return { ...rotated, ...affectedBy(components, excluded), unconfirmed }
 }
 
 // Refuses a second rotation while an earlier secret is still valid and two or more members run the first release of

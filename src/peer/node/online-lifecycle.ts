@@ -5,7 +5,7 @@
 // change is rolled back. If the peer still cannot go online, it keeps retrying in the background.
 
 import * as commands from '../../advice/commands.ts'
-import type { Joined, JoinPreview, Left, Rotated, Visible } from '../../api/cluster.ts'
+import type { Joined, JoinPreview, Left, Visible } from '../../api/cluster.ts'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
@@ -24,6 +24,7 @@ import { requireMayLeave } from './access/role-checks.ts'
 import { addressesOfOtherMembers, askStanding, withArrivalDetails } from './after-join.ts'
 import { visibleAfterJoin } from './arriving.ts'
 import { type Attach, Attachments } from './attachments.ts'
+import { confirmRights } from './confirm-rights.ts'
 import { connectToAny } from './first-contact.ts'
 import { withFormerRights } from './former-rights.ts'
 import { originOf, planJoin, planLeave, readInvite, rejoinRow, rejoinTable } from './join.ts'
@@ -268,7 +269,15 @@ export class OnlineLifecycle implements AsyncDisposable {
       handoff.detach()
     }
 
-    const left = { peerId, ...(shortPinCount > 0 && { short: shortPinCount }), ...(unpinned && { unpinned }) }
+    // The leave ends this machine's access keys. It is final by now, so cancelling must not skip the last step.
+    const unconfirmed = await confirmRights(online, { clock: this.#deps.clock })
+
+    const left = {
+      peerId,
+      unconfirmed,
+      ...(shortPinCount > 0 && { short: shortPinCount }),
+      ...(unpinned && { unpinned }),
+    }
     return await this.#inTurn({}, () => this.#completeLeave(components, session, left))
   }
 
@@ -296,7 +305,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     return left
   }
 
-  rotate(exclude: readonly string[], { signal }: Abortable): Promise<Rotated> {
+  rotate(exclude: readonly string[], { signal }: Abortable): ReturnType<typeof rotateSecret> {
     const { clock } = this.#deps
     return this.#inTurn({ signal }, () => rotateSecret(this.need(), exclude, { clock, signal }))
   }

@@ -6,6 +6,7 @@ import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { say } from '../parts/notice.js'
+import { useUnconfirmedWarning } from '../parts/unconfirmed.js'
 import { ask, askList } from '../peer.js'
 import { dateText, sentence } from '../words.js'
 import { CreateKey, PairDevice, scopeText } from './key-dialogs.js'
@@ -101,10 +102,12 @@ function Keys({ keys, label, onRevoke }) {
 
 /** @param {{ accessKey: Key, onClose: () => void }} props */
 function Revoke({ accessKey: { id, name, device }, onClose }) {
+  const warnIfUnconfirmed = useUnconfirmedWarning()
   const revoke = async () => {
-    await ask('key/rm', { name: id })
+    const revoked = await ask('key/rm', { name: id })
     onClose()
     say(`${name} was revoked`)
+    warnIfUnconfirmed(revoked)
   }
 
   const effect = device

@@ -11,6 +11,7 @@ import { Choice, Option } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
 import { nameOf } from '../parts/members.js'
 import { useRole } from '../parts/roles.js'
+import { useUnconfirmedWarning } from '../parts/unconfirmed.js'
 import { ask } from '../peer.js'
 import { sentence } from '../words.js'
 
@@ -61,10 +62,14 @@ function AccessDialog({ name, reader: { peerId, machine, access: before, member 
   const isReduced = access !== before && (before === 'write' || access === 'none')
   const isForbidden = isReduced && !isAdmin && member?.role === 'admin'
 
+  const warnIfUnconfirmed = useUnconfirmedWarning()
   const save = async () => {
-    if (access === 'none') await ask('folder/revoke', { name, machine: peerId })
-    else await ask('folder/grant', { name, machine: peerId, readOnly: access === 'read' })
+    const changed =
+      access === 'none'
+        ? await ask('folder/revoke', { name, machine: peerId })
+        : await ask('folder/grant', { name, machine: peerId, readOnly: access === 'read' })
     onClose()
+    if (isReduced) warnIfUnconfirmed(changed)
   }
 
   const change = { machine, access, isReduced, isForbidden }

@@ -7,6 +7,7 @@ import { Choice } from '../parts/fields.js'
 import { nameOf } from '../parts/members.js'
 import { say } from '../parts/notice.js'
 import { roleOptions, rolesNotice, useRole } from '../parts/roles.js'
+import { useUnconfirmedWarning } from '../parts/unconfirmed.js'
 import { ask } from '../peer.js'
 
 /** @param {{ member: import('../../../api/cluster.ts').MemberInfo, onClose: () => void }} props */
@@ -15,11 +16,13 @@ export function RoleDialog({ member, onClose }) {
   const name = nameOf(member)
   const [role, setRole] = useState(before)
   const { hasRoles } = useRole()
+  const warnIfUnconfirmed = useUnconfirmedWarning()
 
   const save = async () => {
-    await ask('role', { machine: member.peerId, role })
+    const changed = await ask('role', { machine: member.peerId, role })
     onClose()
     say(`The role of ${name} is now ${role}`)
+    warnIfUnconfirmed(changed)
   }
 
   const effects = [

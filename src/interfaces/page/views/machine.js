@@ -10,6 +10,7 @@ import { isAway, nameOf, spaceText } from '../parts/members.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { presenceText } from '../parts/presence.js'
 import { AdminOnly } from '../parts/roles.js'
+import { useUnconfirmedWarning } from '../parts/unconfirmed.js'
 import { ask, follow } from '../peer.js'
 import { to } from '../place.js'
 import { capital, counted, momentText, sentence, sizeText } from '../words.js'
@@ -110,8 +111,9 @@ const removals = {
     preview: 'leave',
     verb: 'Leave',
     run: async () => {
-      const { unshared = [] } = await follow('leave')
+      const { unshared = [], unconfirmed } = await follow('leave')
       for (const { message } of unshared) sayWrong({ message: `Only this machine has some changes in ${message}` })
+      return { unconfirmed }
     },
     done: 'This machine has left the cluster',
   }),
@@ -139,10 +141,12 @@ function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
     ask('status', { preview }).then(setMoved, (error) => setMoved({ why: error.message }))
   }, [])
 
+  const warnIfUnconfirmed = useUnconfirmedWarning()
   const confirm = async () => {
-    await run()
+    const removed = await run()
     onClose()
     say(done)
+    warnIfUnconfirmed(removed)
   }
 
   return html`

@@ -3,21 +3,23 @@
 import * as commands from '../../../advice/commands.ts'
 import type { RoleChanged } from '../../../api/cluster.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Role } from '../../../core/rights.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
 import type { Components } from '../assemble.ts'
+import { confirmRights } from '../confirm-rights.ts'
 import { admittedNamed, requireMember } from '../membership.ts'
 import type { Online } from '../online.ts'
 import { requireMayBecome } from './role-checks.ts'
 
 /** Throws REF_NOT_FOUND, REQUEST_INVALID, ROLE_REFUSED, UPGRADE_NEEDED. */
 export async function giveRole(
-  { components, machines, access, folders }: Online,
+  { components, machines, access, folders, log }: Online,
   asked: { machine: string; role: string; copies: number },
-  options: Abortable,
+  { clock, ...options }: Abortable & { clock: Clock },
 ): Promise<RoleChanged> {
   const role = parseRole(asked.role)
   const { members, ledger, records, pins } = requireMember(components)
@@ -33,8 +35,9 @@ export async function giveRole(
     return role
   }
   const rotated = await access.roles.assign(peer, decide, options)
+  const unconfirmed = await confirmRights({ components, log }, { ...options, clock, missed: rotated?.missed })
 
-  return { peerId: peer, role, previous, ...(rotated && { rotated }) }
+  return { peerId: peer, role, previous, ...(rotated && { rotated }), unconfirmed }
 }
 
 function requireCurrentRole({ members, ledger }: Components, peer: PeerId): Role {

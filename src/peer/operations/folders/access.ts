@@ -25,6 +25,7 @@ import { KeyRing } from '../../../network/rights/keys.ts'
 import { NodeError } from '../../home/errors.ts'
 import { noteKey } from '../../kits/papers.ts'
 import { learnMachines } from '../../node/catch-up.ts'
+import { confirmRights } from '../../node/confirm-rights.ts'
 import { memberNamed } from '../../node/membership.ts'
 import type { Environment, Online } from '../../node/online.ts'
 import { recoveryIdentityOf } from '../../node/recovery.ts'
@@ -82,7 +83,9 @@ async function changeAccess(
   if (isGrant) await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
 
   const changed = await setAccess(components, folder, { peer, level, signal })
-  return { name: folder.name, peerId: peer, changed, readers: shownReaders(needOnline(), folder.id) }
+  const unconfirmed = await confirmRights(needOnline(), { clock, signal })
+
+  return { name: folder.name, peerId: peer, changed, readers: shownReaders(needOnline(), folder.id), unconfirmed }
 }
 
 /** With `preview`, the key is not noted as one that the user has seen. */

@@ -66,7 +66,7 @@ export function clusterMethods(deps: Deps, peer: () => Peer): ClusterMethods {
 
     role: (machine, role, options = {}) =>
       runWithNames(deps, [machine], options, (signal) =>
-        giveRole(needOnline(), { machine, role, copies: config().copies }, { signal }),
+        giveRole(needOnline(), { machine, role, copies: config().copies }, { clock: ports.clock, signal }),
       ),
     rotate: ({ exclude = [], ...options } = {}) =>
       runWithNames(deps, exclude, options, (signal) => lifecycle.rotate(exclude, { signal })),
@@ -125,11 +125,11 @@ function leaveCluster(deps: Deps, options: LeaveOptions): Promise<Left> {
 }
 
 /** Forgets a hub or a member. Only the latter requires this machine to be a member. */
-function forget(deps: Deps, machine: string, options: ForgetOptions): Promise<{ peerId: PeerId }> {
+function forget(deps: Deps, machine: string, options: ForgetOptions): ReturnType<Peer['forget']> {
   const { ports, state, lifecycle } = deps
 
   const forgottenHub = lifecycle.forgetHub(machine)
-  if (forgottenHub) return forgottenHub
+  if (forgottenHub) return forgottenHub.then((hub) => ({ ...hub, unconfirmed: [] }))
 
   // This throws NO_MEMBER before the operation begins.
   state.needMember()

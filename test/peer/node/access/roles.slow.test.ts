@@ -128,3 +128,30 @@ test('of two admins who demote each other while apart one stays, and an overrule
   await cleo.peer.join((await ann.peer.invite({ role: 'member' })).line)
   await meet(ann, cleo)
 })
+
+test('a change of role, a revoked kit, a new secret and a leave name the member that was away', async () => {
+  await using machines = new Cluster()
+  const ann = await machines.start('ann')
+  const ben = await machines.invite(ann, 'ben')
+  const cleo = await machines.invite(ann, 'cleo', {}, { capacity: 0 })
+  const dan = await machines.invite(ann, 'dan')
+  assert.deepEqual((await ann.peer.role(ben.id, 'member')).unconfirmed, [])
+  assert.deepEqual((await ann.peer.rotate({ exclude: [dan.id] })).unconfirmed, [])
+  const kit = await ann.peer.kits.create()
+
+  await cleo.stop()
+  assert.deepEqual((await ann.peer.kits.revoke(kit.id)).unconfirmed, [cleo.id])
+  assert.deepEqual((await ann.peer.role(ben.id, 'admin')).unconfirmed, [cleo.id])
+  assert.deepEqual((await ann.peer.rotate()).unconfirmed, [cleo.id])
+  assert.deepEqual((await ben.peer.leave()).unconfirmed, [cleo.id])
+})
+
+test('a leave without roles is confirmed by the members that are online', async () => {
+  await using machines = new Cluster()
+  const ann = await machines.start('ann')
+  const ben = await machines.invite(ann, 'ben')
+  await machines.invite(ann, 'cleo')
+
+  assert.deepEqual((await ben.peer.leave()).unconfirmed, [])
+  for (const machine of [ann, machines[2]]) assert.equal((await memberAt(machine, ben.id)).state, 'left')
+})
