@@ -1,6 +1,6 @@
 // Operations on links: URLs that show a file or a directory to people without potluck, or let them upload files. A link
 // allows reading or uploading, never both.
-import { byRef } from './content.ts'
+import { byRefOrPath, contents, cwd } from './contents.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
@@ -8,13 +8,16 @@ export const reaches = ['machine', 'home', 'everybody'] as const
 
 const link = object({
   url: text('grants read access to the linked content only, or with `upload` only lets files be sent'),
-  opens: word(reaches, 'who can open the link, as far as tested: this machine, its local network or everybody'),
+  opens: word(reaches, 'who can open the link in any way, as far as tested: this machine, its network or everybody'),
+  urlOpens: optional(word(reaches, 'who can open `url`, if the ticket or the gateway reaches further')),
   expires: nullable(text(), 'ISO 8601; null if the link does not expire'),
-  ref: text('the linked REF, as given'),
+  ref: text('the linked REF, with the present path after a rename; for a running `send`, its local path'),
   name: text('title shown to visitors'),
   type: word(['file', 'directory']),
   follows: flag('true if the link follows changes to a name or folder; false if it shows fixed content'),
   gone: optional(flag('the link shows nothing, because its target was removed; it works again if that is restored')),
+  sending: optional(flag('the ticket of a running `send`, which ends with that call')),
+  contents: optional(contents),
   web: optional(flag('the URL is at a hub, which sees the content')),
   ticket: optional(text('lets another potluck fetch the link; `url` is the same if no gateway serves the link')),
   ticketNote: optional(text('from where the ticket works, as tested when it was made')),
@@ -26,7 +29,9 @@ const link = object({
         maxSize: count('total bytes that the link accepts'),
         size: count('bytes received'),
         files: count('files received'),
-        closed: optional(flag('the folder has been removed or made private, so the link accepts no files')),
+        closed: optional(
+          flag('it accepts no files: the folder was removed or made private, or the directory replaced'),
+        ),
       },
       'present if the link receives files',
     ),
@@ -40,8 +45,9 @@ export const linkOperations = {
     path: 'link',
     summary: 'Create a URL that shows a file or directory to people without potluck, or lets them send files',
     allows: 'write',
-    positional: byRef,
+    positional: byRefOrPath,
     options: {
+      cwd,
       expiresMs: optional(
         quantity('future', 'expiry time, milliseconds since 1970; default: never, or in 7 days with `upload`'),
       ),
@@ -57,7 +63,7 @@ export const linkOperations = {
   }),
   list: operation({
     path: 'link/ls',
-    summary: 'List the links served by this machine',
+    summary: 'List the links served by this machine, and the running `send` calls',
     allows: 'read',
     gives: 'many',
     result: link,

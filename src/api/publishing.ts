@@ -1,7 +1,7 @@
 // Operations on public content: fixed DAGs that the cluster pins, and that members serve to the open network.
-import { byRef } from './content.ts'
-import { operation, positional } from './operation.ts'
-import { list, object, optional, type TypeOf, text } from './schema.ts'
+import { byRefOrPath, contents, cwd } from './contents.ts'
+import { type OptionsOf, operation, positional } from './operation.ts'
+import { flag, list, object, optional, type TypeOf, text } from './schema.ts'
 
 const published = object({
   cid: text(),
@@ -9,6 +9,7 @@ const published = object({
   since: text('ISO 8601'),
   servers: list(text(), 'the peer IDs of the members that serve it now'),
   addresses: list(text(), 'the multiaddrs of those members in the open network, with their public peer IDs'),
+  contents: optional(contents),
   note: optional(text('why no member serves it, or why others may not find it')),
 })
 export type Published = TypeOf<typeof published>
@@ -18,7 +19,12 @@ export const publishingOperations = {
     path: 'publish',
     summary: 'Pin the current CID of a REF, and serve it to the open network; those who fetch it can keep it for good',
     allows: 'manage',
-    positional: byRef,
+    positional: byRefOrPath,
+    options: {
+      cwd,
+      dryRun: optional(flag('publish nothing, and only return the CID and the `contents`')),
+      ifCid: optional(text('refuse unless the content has this CID, such as that of a dry run')),
+    },
     result: published,
   }),
   publishList: operation({
@@ -36,3 +42,5 @@ export const publishingOperations = {
     result: object({ cid: text(), note: optional(text('the members that may still serve it')) }),
   }),
 }
+
+export type PublishOptions = OptionsOf<typeof publishingOperations.publish>

@@ -1,5 +1,6 @@
 // Operations with tickets, which give another person's potluck one file or directory and nothing else. `get` fetches a
 // ticket, and `link` makes a lasting one.
+import { contents, leftOut } from './contents.ts'
 import { reaches } from './links.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { count, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
@@ -14,6 +15,7 @@ const sent = object({
   files: count(),
   ignored,
   skipped: count('sockets, pipes, devices, and entries whose names are not UTF-8'),
+  contents: optional(contents),
   opens: word(reaches, 'from where the ticket works: this machine, its local network or anywhere'),
   note: text('the same for people, with what was tested'),
 })
@@ -23,6 +25,7 @@ const uploaded = object({
   files: count('including those of an interrupted attempt'),
   size: count('bytes sent by this call'),
   ignored,
+  leftOut: optional(leftOut),
   refused: list(text(), 'the paths that a link does not take, such as hidden files and symbolic links'),
 })
 export type Uploaded = TypeOf<typeof uploaded>

@@ -186,6 +186,7 @@ const subsystems = [
   'autostart',
   'buckets',
   'devices',
+  'gate',
   'health',
   'http-client',
   'kits',

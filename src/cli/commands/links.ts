@@ -9,7 +9,7 @@ import { passwordFlag } from '../ask.ts'
 import { type Action, define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
-import { linkTo } from './link-target.ts'
+import { cwdFor, hiddenLines, leftOutLines, sizeLine, symlinkLines } from './contents-text.ts'
 
 interface Flags {
   expires?: string
@@ -73,7 +73,7 @@ const createLink: Action = async (context, [ref = ''], flags) => {
     onProgress: output.progress,
     name,
   }
-  const link = await linkTo(peer, ref, options)
+  const link = await peer.links.create(ref, { ...options, ...cwdFor(ref) })
 
   // A peer of an older version ignores these flags, and has made another kind of link. Revoke it.
   const ignoredFlag = (['upload', 'ticket', 'web'] as const).find((kind) => flags[kind] && !link[kind])
@@ -87,7 +87,8 @@ const createLink: Action = async (context, [ref = ''], flags) => {
 
 /** Prints the ticket, the URL or both, whichever was asked for. */
 async function reportLink(output: Output, link: LinkInfo): Promise<void> {
-  const { url, opens, note, ticket, ticketNote, expires, upload } = link
+  const { url, note, ticket, ticketNote, expires, upload, contents } = link
+  const opens = link.urlOpens ?? link.opens
   const showsUrl = !ticket || link.web
   const addresses = [showsUrl && url, ticket].filter(Boolean).join('\n')
 
@@ -99,6 +100,10 @@ async function reportLink(output: Output, link: LinkInfo): Promise<void> {
   const end = expires === null ? `'${commands.linkRm()}' revokes it` : `it expires ${timeOf(expires)}`
   const verb = upload ? '' : 'shows '
   const lines = [`the link ${verb}${contentText(link)}; ${end}`]
+  if (contents) {
+    lines.push(`it has ${sizeLine(contents)}`, ...hiddenLines(contents), ...leftOutLines(contents.leftOut))
+    if (showsUrl) lines.push(...symlinkLines(contents))
+  }
   if (showsUrl) {
     const remark = note === undefined ? '' : `: ${note}`
     lines.push(`it opens ${audienceTexts[opens]}${remark}`)
@@ -114,13 +119,15 @@ async function reportLink(output: Output, link: LinkInfo): Promise<void> {
 const registerManaging: Register = (link) => {
   define(link, {
     name: 'ls',
-    summary: 'list the links served by this machine',
+    summary: 'list the links served by this machine, with their present paths, and what it is sending',
     examples: ['potluck link ls', 'potluck --json link ls'],
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const info of peer.links.list({ signal })) {
         await output.result(info, line(info))
 
         if (info.ticketNote) output.say(info.ticketNote)
+        if (info.upload?.closed)
+          output.say('an upload link also closes when another item takes the name of its directory')
         if (info.gone)
           output.say(
             `that link shows nothing: the '${info.ref}' that it was made for was removed, or can no longer be read here`,
@@ -153,7 +160,8 @@ function timeOf(iso: string): string {
   return `${iso.slice(0, 16).replace('T', ' ')} UTC`
 }
 
-function contentText({ ref, follows, upload }: LinkInfo): string {
+function contentText({ ref, follows, upload, sending }: LinkInfo): string {
+  if (sending) return `'${ref}' while it is being sent`
   if (upload?.closed) return `receives nothing: the folder of '${ref}' has been removed or made private`
   if (upload) return `receives files into '${ref}' (${formatSize(upload.size)} of ${givenSize(upload.maxSize)} so far)`
   return follows ? `'${ref}' as it is at any time` : `'${ref}'`

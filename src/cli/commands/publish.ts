@@ -1,16 +1,23 @@
 // `potluck publish` and `unpublish`: manage the content that members serve to the open IPFS network.
 import * as commands from '../../advice/commands.ts'
+import { namedPathsMax } from '../../api/contents.ts'
 import type { Published } from '../../api/publishing.ts'
 import { counted } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { askLine } from '../ask.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
+import type { Output } from '../output.ts'
+import { cwdFor, hiddenLines, leftOutLines, sizeLine } from './contents-text.ts'
 
 export const registerPublish: Register = (parent) => {
   define(parent, {
     name: 'publish',
     args: '[ref]',
-    summary: 'pin a REF as it is now, and serve it to the open IPFS network; those who fetch it can keep it for good',
-    flags: [['--list', 'list the published content, and how many members serve it']],
+    summary: 'pin a REF or a path as it is now, and serve it to the open IPFS network; those who fetch it can keep it',
+    flags: [
+      ['--list', 'list the published content, and how many members serve it'],
+      ['--yes', 'do not ask in a terminal'],
+    ],
     examples: [
       'potluck config public.listen /ip4/0.0.0.0/tcp/4001     on each member that should serve',
       'potluck config public.bootstrap public',
@@ -25,7 +32,7 @@ export const registerPublish: Register = (parent) => {
       await using peer = await context.runningPeer()
       const on = { peer, output: context.output, signal: context.signal }
       if (ref === undefined) await list(on)
-      else await publish(on, ref)
+      else await publish(on, ref, { isConfirmed: flags.yes === true })
     },
   })
 
@@ -44,16 +51,42 @@ export const registerPublish: Register = (parent) => {
   })
 }
 
-async function publish({ peer, output, signal }: OnPeer, ref: string): Promise<void> {
-  const published = await peer.publish(ref, { signal, onProgress: output.progress })
+async function publish(on: OnPeer, ref: string, { isConfirmed }: { isConfirmed: boolean }): Promise<void> {
+  const { peer, output, signal } = on
+  const options = { ...cwdFor(ref), signal, onProgress: output.progress }
+
+  const mustAsk = !isConfirmed && process.stdin.isTTY && process.stderr.isTTY
+  const listed = mustAsk ? await peer.publish(ref, { ...options, dryRun: true }) : undefined
+  if (listed) await confirm(on, listed)
+
+  const published = await peer.publish(ref, { ...options, ...(listed && { ifCid: listed.cid }) })
   const { cid, addresses, note } = published
 
   await output.result(published, line(published), cid)
+  if (!listed) sayContents(output, published)
   for (const address of addresses) output.say(`served at ${address}`)
   output.say(
     `it cannot be taken back from those who have fetched it; '${commands.unpublish(cid)}' only stops serving it`,
   )
   if (note) output.say(`warning: ${note}`)
+}
+
+/** Throws CONFIRMATION_NEEDED. */
+async function confirm({ output, signal }: OnPeer, listed: Published): Promise<void> {
+  output.warn(`'${listed.ref}' would be served to everybody`)
+  sayContents(output, listed)
+
+  const answer = await askLine('This cannot be undone. Publish it? [y/N] ', signal)
+  if (!/^y(es)?$/i.test(answer.trim()))
+    throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; nothing was published')
+}
+
+function sayContents(output: Output, { contents }: Published): void {
+  if (!contents) return
+
+  output.say(`it has ${sizeLine(contents)}`)
+  for (const text of hiddenLines(contents, namedPathsMax)) output.warn(text)
+  for (const text of leftOutLines(contents.leftOut)) output.say(text)
 }
 
 async function list({ peer, output, signal }: OnPeer): Promise<void> {

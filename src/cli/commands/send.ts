@@ -13,6 +13,7 @@ import type { Context } from '../context.ts'
 import { define, onReadingPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
+import { hiddenLines, ignoredLines, leftOutLines } from './contents-text.ts'
 
 type Flags = Record<string, unknown>
 
@@ -85,9 +86,8 @@ async function send(context: Context, path: string, flags: Flags): Promise<void>
 async function reportSent(output: Output, sent: Sent): Promise<void> {
   await output.result(sent, sent.ticket, sent.ticket)
 
-  sayIgnored(output, sent)
-  if (sent.skipped > 0)
-    output.warn(`left out: ${counted(sent.skipped, 'special file or invalid name', 'special files or invalid names')}`)
+  const { contents } = sent
+  if (contents) for (const line of [...hiddenLines(contents), ...leftOutLines(contents.leftOut)]) output.warn(line)
   output.say(sent.note)
   output.say(
     `sending ${counted(sent.files, 'file')}, ${formatSize(sent.size)}, until interrupted; the other person runs '${commands.get('TICKET')}'`,
@@ -110,16 +110,11 @@ async function upload(context: Context, path: string, flags: Flags): Promise<voi
   const { files, size, refused } = uploaded
   await output.result(uploaded, `${counted(files, 'file')}, ${formatSize(size)}, sent into the link's directory`)
   if (files > 1) output.say('they arrive side by side, without their directories')
-  sayIgnored(output, uploaded)
+  if (uploaded.leftOut) for (const line of ignoredLines(uploaded.leftOut)) output.say(line)
 
   const listed = refused.slice(0, refusedListedMax).map((name) => `\n  ${oneLine(name)}`)
   if (listed.length > 0)
     output.warn(`${refused.length} not sent, since a link takes no hidden or special files:${listed.join('')}`)
-}
-
-function sayIgnored(output: Output, { ignored }: Pick<Sent, 'ignored'>): void {
-  if (ignored > 0)
-    output.say(`left out: ${counted(ignored, 'path')} ignored by a shared folder, or with potluck's own data`)
 }
 
 const registerFollow: Register = (parent) => {

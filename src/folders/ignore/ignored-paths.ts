@@ -33,9 +33,17 @@ export async function ignoredPaths(folders: Table, top: string): Promise<Ignores
   return (path, isFolder) => matchers.some((ignores) => ignores(path, isFolder))
 }
 
+/** The rules that this machine has last applied to a folder's directory, as `rulesText` gives them. Empty if none. */
+export function savedRulesOf(folders: Table, id: string): string {
+  return [folders, ...privateTables(folders)].map((table) => savedRulesIn(table, id)).find(Boolean) ?? ''
+}
+
+function savedRulesIn(table: Table, id: string): string {
+  return Buffer.from(table.get(ignoreRecordKey(id, 'last-rules')) ?? []).toString()
+}
+
 async function ignoredIn(table: Table, id: string, root: string): Promise<Ignores> {
-  const lastRules = table.get(ignoreRecordKey(id, 'last-rules')) ?? []
-  const bySavedRules = ignoring(Buffer.from(lastRules).toString())
+  const bySavedRules = ignoring(savedRulesIn(table, id))
   // Paths that stay ignored after a move of their directory. The list is only read here, so it is never saved.
   const moved = new MovedPaths(table.get(ignoreRecordKey(id, 'moved-ignores')), async () => {})
   const byPresentRules = await rulesOnDisk(root).catch((error: unknown) => Promise.reject(unreadableRules(root, error)))

@@ -145,6 +145,21 @@ export async function destinationsOf<T extends Departure>(
   return destinations
 }
 
+/** Follows one rename: finds the entry that a departure's write has added. Undefined for a deletion. */
+export async function arrivalOf(
+  nodes: Nodes,
+  top: Directory | undefined,
+  { path: from, by, atMs }: Departure,
+): Promise<Located<Entry | Version> | undefined> {
+  const isWanted = ({ latestMs }: Summary): boolean => latestMs >= atMs - mapLimits.renameSkewMs
+
+  for await (const [path, row] of searchRows(nodes, top, isWanted, from)) {
+    const found = entryOf(row, by)
+    if (found) return isConflictCopyOf(from, path, found) ? undefined : { path, row, found }
+  }
+  return undefined
+}
+
 /** The latest known departure of a file or directory. `first` is the departure with which its search began. */
 interface Lead<T> extends Departure {
   first: T

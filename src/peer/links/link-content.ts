@@ -1,9 +1,10 @@
 // Fetches the content that a link shows, and keeps it on this machine under a root of its own. Garbage collection then
 // leaves it alone, and the link works while other machines are offline.
 import type { CID } from 'multiformats/cid'
+import type { Contents } from '../../api/contents.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
-import { resolvePath } from '../../content/files/read/resolve.ts'
+import type { Admitted } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Link } from './link-table.ts'
 import { isGone, type LinkTargets, rootNameOf, type StoredLinks } from './link-targets.ts'
@@ -17,9 +18,10 @@ interface FetchedContent {
   isPinned: boolean
   /** The content is in a private folder. */
   isPrivate: boolean
+  describe(): Promise<Contents | undefined>
 }
 
-type ContentDeps = Pick<LinksDeps, 'reading' | 'store' | 'log'>
+type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'log'>
 
 export class LinkContent {
   readonly #deps: ContentDeps
@@ -34,10 +36,9 @@ export class LinkContent {
 
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
   async update(link: Link, signal: AbortSignal): Promise<void> {
-    // Read the ticket again after the fetch, because a new link may get its ticket meanwhile.
-    const fetching = this.fetch(link, { signal }, async ({ shown, isFolder }) => ({
-      ...link,
-      ticket: this.#links.find(link.secret)?.ticket,
+    // Read the link again after the fetch, because it may get its ticket or follow a rename meanwhile.
+    const fetching = this.fetch(link, link, { signal }, async ({ shown, isFolder }) => ({
+      ...(this.#links.find(link.secret) ?? link),
       shown,
       isFolder,
     }))
@@ -53,8 +54,13 @@ export class LinkContent {
    * Fetches the current content of a new or existing link. `linkFor` builds the link that shows this content. That link
    * and the root that protects the content are then stored together.
    */
-  fetch(before: Link, options: LongOptions, linkFor: (found: FetchedContent) => Promise<Link>): Promise<Link> {
-    const { reading, store } = this.#deps
+  fetch(
+    before: Link,
+    argument: Omit<Admitted, typeof Symbol.dispose>,
+    options: LongOptions,
+    linkFor: (found: FetchedContent) => Promise<Link>,
+  ): Promise<Link> {
+    const { gate, store } = this.#deps
     const { secret, ref, shown } = before
     const isNew = !shown
 
@@ -62,12 +68,14 @@ export class LinkContent {
     const stored = isNew ? undefined : this.#links.table.get(secret)
     const lookup = this.#targets.lookupFor(stored)
 
-    return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
+    return gate.read(argument, { ...options, restrict: lookup.restrict }, async (passage) => {
+      const { content, resolved, signal } = passage
+
       // `doubt` is set if members that did not answer may have that folder or name.
       if (!isNew && resolved.doubt) throw resolved.doubt
       await this.#targets.storeFindings(before, { source: lookup.found })
 
-      const { cid, type } = await resolvePath(content, resolved, { signal })
+      const { cid, type, describe, findings } = await this.#targets.select(before, lookup, passage)
       if (type !== 'file' && type !== 'directory')
         throw new NodeError(
           'REQUEST_INVALID',
@@ -81,17 +89,18 @@ export class LinkContent {
 
       const isPinned = resolved.isPinned === true
       const isPrivate = resolved.space !== undefined
-      const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
+      const built = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate, describe })
+      const link = isNew ? { ...built, ...findings } : built
 
       // Store new content, except that a link that was removed meanwhile must not come back.
       const mustStore = !isAlreadyKept && (isNew || this.#links.find(secret) !== undefined)
       if (mustStore) {
-        const rows = this.#links.table.storing({ ...link, source: lookup.found, wasGone: undefined })
+        const rows = this.#links.table.storing({ ...link, wasGone: undefined })
         await pins.keep(rootNameOf(link), cid, { rows })
       }
 
       // The target exists, even if an earlier lookup found it gone and its content is the same as before.
-      await this.#targets.storeFindings(before, { wasGone: undefined })
+      await this.#targets.storeFindings(link, { wasGone: undefined })
 
       return link
     })

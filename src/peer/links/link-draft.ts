@@ -57,6 +57,7 @@ export async function draftLink(
     expiresMs,
     inbox: undefined,
     source: undefined,
+    item: undefined,
     wasGone: undefined,
     web: undefined,
     ticket: undefined,

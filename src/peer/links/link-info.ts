@@ -1,6 +1,6 @@
 // Describes a stored link to its owner, with the address at which it opens. That is a URL at this machine's gateway or
 // at a *hub* (a reachable peer that passes requests on), or only a *ticket* (a text for another person's potluck).
-import type { LinkInfo } from '../../api/links.ts'
+import { type LinkInfo, reaches } from '../../api/links.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Link } from './link-table.ts'
 import type { Base, LinkReachability } from './reachability.ts'
@@ -15,13 +15,20 @@ export async function gatewayBase(
   return someWorkWithoutGateway && !reachability.hasGateway ? undefined : await reachability.base(options)
 }
 
+/** `gateway` is the base URL at this machine, where a web link opens too. */
 export function infoOf(
   { secret, ref, name, isFolder, follows, madeMs, expiresMs, password, inbox, web, ticket }: Link,
   base: Base | undefined,
+  gateway = base,
 ): LinkInfo {
+  const urlOpens = (base ?? ticket)?.opens ?? 'machine'
+  const ways = [urlOpens, ticket?.opens, gateway?.opens]
+  const opens = reaches.findLast((reach) => ways.includes(reach)) ?? urlOpens
+
   return {
     url: !base && ticket ? ticket.text : `${base?.url ?? ''}/link/${secret}`,
-    opens: (base ?? ticket)?.opens ?? 'machine',
+    opens,
+    ...(opens !== urlOpens && { urlOpens }),
     expires: expiresMs === undefined ? null : new Date(expiresMs).toISOString(),
     ref,
     name,

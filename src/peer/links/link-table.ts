@@ -40,10 +40,19 @@ const source = map('source', {
 })
 export type Source = TypeOf<typeof source>
 
+/** Identifies the file or directory that a link into a folder is for. It is an `ItemMark`. */
+const item = map('item', {
+  isFolder: flag,
+  dot: maybe(text('dot', limits.refCharactersMax)),
+  sinceMs: count('time'),
+  content: maybe(cid('CID')),
+  isGone: maybe(flag),
+})
+
 const link = map('link', {
   /** The random part of the URL. */
   secret: text('secret', limits.refCharactersMax),
-  /** What the user has linked: a CID, a name, or a path in a folder. The docs call this a REF. */
+  /** What the user has linked: a CID, a name, or a path in a folder. The docs call this a REF. It follows renames. */
   ref: text('REF', limits.refCharactersMax),
   name: text('name', limits.refCharactersMax),
   isFolder: flag,
@@ -61,6 +70,8 @@ const link = map('link', {
   inbox: maybe(inbox),
   /** A link from before potluck 0.6.0 gets this when it is next resolved. */
   source: maybe(source),
+  /** Goes with the path in `ref` or `inbox`. A link from before potluck 0.7.0 gets it when it is next resolved. */
+  item: maybe(item),
   /** The last conclusive lookup found nothing, so `shown` is not served when a later one fails. */
   wasGone: maybe(flag),
   /** Set only for a link that is served through a hub (a reachable peer): its base URL there, and who can reach it. */

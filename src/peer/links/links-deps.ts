@@ -1,5 +1,6 @@
-// The dependencies of links.ts and its parts: the store, the reader that resolves what a link shows, and the ways in
+// The dependencies of links.ts and its parts: the store, the gate that resolves what a link shows, and the ways in
 // which visitors reach this machine. It has only types.
+import type { LinkInfo } from '../../api/links.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -7,9 +8,9 @@ import type { Random } from '../../base/random.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { Gate } from '../gate/gate.ts'
 import type { Online } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
-import type { Reading } from '../operations/reading.ts'
 import type { Issued, TicketTerms } from '../tickets/owner/issue.ts'
 import type { LinkReachability } from './reachability.ts'
 import type { ReceivingDeps } from './receiving.ts'
@@ -17,11 +18,13 @@ import type { ReceivingDeps } from './receiving.ts'
 export interface LinksDeps extends ReceivingDeps {
   log: Log
   store: Pick<Store, 'table' | 'pins'>
-  reading: Pick<Reading, 'run'>
+  gate: Pick<Gate, 'admit' | 'read' | 'viewOf'>
   operations: Operations
   needOnline: () => Online
   tickets: {
     issue(terms: TicketTerms, options: Abortable): Promise<Issued>
+    /** The running `send` operations, by their secrets. */
+    sends(): ReadonlyMap<string, LinkInfo>
     /** Ends a running `send`. False if none has this secret. */
     revoke(secret: string): boolean
   }

@@ -7,13 +7,16 @@
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import type { Contents } from '../../api/contents.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import type { PeerLinks } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { loggedUnlessAborted } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasTicket } from '../../core/input/pasted-message.ts'
 import type { Reason } from '../../core/roots.ts'
-import { decodeGuestTicket, encodeGuestTicket } from '../../network/p2p/door/ticket.ts'
+import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
+import type { Admitted } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import { linkTimes } from './limits.ts'
 import { LinkContent } from './link-content.ts'
@@ -54,10 +57,15 @@ export class Links extends WakeableWorker implements PeerLinks {
     this.#visits = new LinkVisits(deps, stored, this.#targets)
   }
 
-  create: PeerLinks['create'] = (ref, options = {}) =>
+  create: PeerLinks['create'] = (given, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      const { opening: reachability, clock, random } = this.#deps
-      const draft = await draftLink({ clock, random, activeLinkCount: () => this.#active().length }, ref, options)
+      const { opening: reachability, gate, clock, random } = this.#deps
+      const { cwd, onProgress } = options
+
+      const terms = { cwd, snapshot: snapshotFor(options), commandFor: commands.link, signal, onProgress }
+      using argument = await gate.admit(given, terms)
+      const draftDeps = { clock, random, activeLinkCount: () => this.#active().length }
+      const draft = await draftLink(draftDeps, argument.ref, { ...options, name: options.name ?? argument.name })
 
       // Find the start of the link's URL first, because that throws if nobody could open the link. A `web` link is
       // served through a hub. Any other needs this machine's gateway, unless a ticket gives access to it.
@@ -67,10 +75,10 @@ export class Links extends WakeableWorker implements PeerLinks {
 
       try {
         const web = hubBase && { url: hubBase.url, opens: hubBase.opens }
-        const link = await this.#store({ ...draft, web }, { ...options, signal })
+        const { link, contents } = await this.#store({ ...draft, web }, argument, { ...options, signal })
         const info = options.ticket ? await this.#addTicket(link, base, { signal }) : infoOf(link, base)
         this.wake()
-        return info
+        return { ...info, ...(contents && { contents }) }
       } catch (error) {
         await this.#end(draft)
         throw error
@@ -79,23 +87,29 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   /** Stores a new link with its content, or with the directory that receives its uploads. */
   async #store(
-    link: Link,
+    draft: Link,
+    argument: Admitted,
     { upload, maxSize, signal, onProgress }: LinkOptions & { signal: AbortSignal },
-  ): Promise<Link> {
+  ): Promise<{ link: Link; contents?: Contents | undefined }> {
     if (upload) {
-      const inbox = await this.#receiving.inboxAt(link.ref, maxSize ?? inboxLimits.defaultBytes, signal)
-      const made = { ...link, inbox }
-      await this.#table.put(made)
-      return made
+      const maxBytes = maxSize ?? inboxLimits.defaultBytes
+      const link = { ...draft, ...(await this.#receiving.inboxAt(argument, maxBytes, signal)) }
+      await this.#table.put(link)
+      return { link }
     }
 
-    return await this.#content.fetch(link, { signal, onProgress }, async ({ isPinned, isPrivate, ...content }) => {
-      // Skip the label for private content: looking it up would reveal the CID to other members.
-      let { name } = link
-      if (!name && !isPrivate) name = await this.#labelOf(content.shown, { signal })
+    let contents: Contents | undefined
+    const link = await this.#content.fetch(draft, argument, { signal, onProgress }, async (found) => {
+      const { shown, isFolder, isPinned, isPrivate } = found
+      contents = await found.describe()
 
-      return { ...link, ...content, name, follows: link.follows && !isPinned }
+      // Skip the label for private content: looking it up would reveal the CID to other members.
+      let { name } = draft
+      if (!name && !isPrivate) name = await this.#labelOf(shown, { signal })
+
+      return { ...draft, shown, isFolder, name, follows: draft.follows && !isPinned }
     })
+    return { link, contents }
   }
 
   async #addTicket(
@@ -116,6 +130,8 @@ export class Links extends WakeableWorker implements PeerLinks {
   list: PeerLinks['list'] = (options = {}) => this.#deps.operations.stream(options, (signal) => this.#list(signal))
 
   async *#list(signal: AbortSignal): AsyncGenerator<LinkInfo> {
+    yield* this.#deps.tickets.sends().values()
+
     const all = this.#active()
     if (all.length === 0) return
 
@@ -124,9 +140,11 @@ export class Links extends WakeableWorker implements PeerLinks {
     const existingFolderIds = needsFolderIds ? await this.#receiving.folderIds(signal) : undefined
 
     for (const link of all) {
-      const { upload, ...info } = infoOf(link, link.web ?? base)
-      const isClosed = hasLostInbox(link, existingFolderIds)
       const gone = await this.#targets.isTargetGone(link, existingFolderIds, { signal })
+      const isClosed = hasLostInbox(link, existingFolderIds) || !(await this.#followInbox(link, signal))
+
+      // Read the link again, because those lookups follow renames.
+      const { upload, ...info } = infoOf(this.find(link.secret) ?? link, link.web ?? base, base)
 
       yield {
         ...info,
@@ -140,19 +158,52 @@ export class Links extends WakeableWorker implements PeerLinks {
     this.#deps.operations.run(options, async (signal) => {
       const { tickets, opening } = this.#deps
       const ticket = hasTicket(link) ? decodeGuestTicket(link) : undefined
-      if (ticket && tickets.revoke(ticket.secret)) return { urls: [encodeGuestTicket(ticket)] }
 
       // `link` is a ticket, a URL that has the secret as one of its segments, or the REF of one or more links.
       const secrets = ticket ? [ticket.secret] : link.split(/[/?#]/)
-      const found = this.#table.all().filter(({ secret, ref }) => link === ref || secrets.includes(secret))
-      if (found.length === 0)
+      const isMeant = ({ secret, ref }: Pick<Link, 'secret' | 'ref'>) => link === ref || secrets.includes(secret)
+
+      const sends = [...tickets.sends()].filter(([secret, { ref }]) => isMeant({ secret, ref }))
+      for (const [secret] of sends) tickets.revoke(secret)
+      const sendUrls = sends.map(([, { url }]) => url)
+
+      // A REF means the items that have that path now, and also the links that were last seen there.
+      const meant = new Map(this.#table.all().flatMap((stored) => (isMeant(stored) ? [[stored.secret, stored]] : [])))
+      const isBySecret = secrets.some((secret) => meant.has(secret) || sends.some(([sent]) => sent === secret))
+      for (const found of meant.values()) await this.#end(found)
+      if (!isBySecret) await this.#endRenamedTo(link, meant, signal)
+
+      const ended = [...meant.values()]
+      if (ended.length + sends.length === 0)
         throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; '${commands.linkLs()}' shows all`)
 
-      const base = await gatewayBase(opening, found, { signal })
-      for (const ending of found) await this.#end(ending)
-
-      return { urls: found.map((ended) => infoOf(ended, ended.web ?? base).url) }
+      const base = ended.length > 0 ? await gatewayBase(opening, ended, { signal }) : undefined
+      return { urls: [...sendUrls, ...ended.map((stored) => infoOf(stored, stored.web ?? base).url)] }
     })
+
+  /** Ends the links whose items have been renamed to `ref` since their last lookup, and adds them to `ended`. */
+  async #endRenamedTo(ref: string, ended: Map<string, Link>, signal: AbortSignal): Promise<void> {
+    for (const link of this.#active()) {
+      const folder = link.inbox?.folder ?? link.source?.name
+      if (folder === undefined || !ref.startsWith(`${folder}/`)) continue
+
+      // Both lookups store the present path.
+      await this.#targets.isTargetGone(link, undefined, { signal })
+      await this.#followInbox(link, signal)
+      if (this.find(link.secret)?.ref !== ref) continue
+
+      ended.set(link.secret, link)
+      await this.#end(link)
+    }
+  }
+
+  /** Stores the present directory of an upload link. False only if the link is known to have lost it. */
+  async #followInbox({ secret, inbox }: Link, signal: AbortSignal): Promise<boolean> {
+    if (!inbox) return true
+
+    const onFailure = loggedUnlessAborted(this.#deps.log, 'find the directory of an upload link', signal)
+    return (await this.#receiving.follow(secret, signal).catch(onFailure)) !== false
+  }
 
   /** The gateway's response to a reachability probe. */
   answer(question: string): string {
@@ -204,6 +255,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       const hasCertainlyEnded = this.#hasEnded(link, this.#provenNowMs(link))
       if (hasCertainlyEnded) await this.#end(link, { kind: 'expired' })
       else if (link.follows && !this.#hasEnded(link)) await this.#content.update(link, signal)
+      else await this.#followInbox(link, signal)
     }
 
     const expiryTimes = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
@@ -255,6 +307,12 @@ export class Links extends WakeableWorker implements PeerLinks {
     const isUnfinished = (shown ?? inbox) === undefined
     return isUnfinished || (expiresMs !== undefined && expiresMs <= nowMs)
   }
+}
+
+/** A ticket for a local path gives what `send` would. */
+function snapshotFor({ upload, ticket }: LinkOptions): 'never' | 'as send' | 'as add' {
+  if (upload) return 'never'
+  return ticket ? 'as send' : 'as add'
 }
 
 /** True for an upload link whose folder is known not to exist any more. */

@@ -20,13 +20,16 @@ import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import { modeAfter } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
+import { markOf, newMark } from '../../folders/map/item-marks.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { Admitted, Gate } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import { newPath, pathOf, writable } from '../operations/folders/files.ts'
 import { ListingCache } from '../operations/folders/listings.ts'
 import { placeArrival } from '../operations/folders/naming.ts'
 import { Targets } from '../operations/folders/targets.ts'
+import { followInbox } from './link-item.ts'
 import type { Inbox, Link } from './link-table.ts'
 
 export const inboxLimits = {
@@ -43,6 +46,7 @@ export const inboxLimits = {
 
 export interface ReceivingDeps {
   needFolders: () => AllFolders
+  gate: Pick<Gate, 'viewOf'>
   /** Throws UPLOADS_FULL. */
   requireRoom: (sizeBytes: number) => Promise<void>
   collectSoon: () => void
@@ -63,6 +67,7 @@ export interface SentFile {
 }
 
 interface StoredContent {
+  name: string
   cid: CID
   sizeBytes: number
   dagBytes: number
@@ -72,20 +77,27 @@ export class Receiving {
   readonly #deps: ReceivingDeps
   readonly #links: LinkRows
   readonly #listings = new ListingCache()
-  readonly #totalsTurns = new Turns()
+  /** Serializes the changes of links' rows. */
+  readonly #rowTurns = new Turns()
+  readonly #startedMs: number
   /** The uploads in progress, by the link's secret. They are not yet included in the link's stored totals. */
   readonly #underWay = new Map<string, Set<{ bytes: number }>>()
 
   constructor(deps: ReceivingDeps, links: LinkRows) {
     this.#deps = deps
     this.#links = links
+    this.#startedMs = Math.floor(deps.clock.nowMs())
   }
 
   /**
    * Builds the destination of a new upload link. `ref` is a folder's name, optionally followed by a directory that need
    * not exist yet. Throws REF_NOT_FOUND, TARGET_EXISTS and REQUEST_INVALID.
    */
-  async inboxAt(ref: string, maxBytes: number, signal: AbortSignal): Promise<Inbox> {
+  async inboxAt(
+    { ref, folder: onlyFolder }: Admitted,
+    maxBytes: number,
+    signal: AbortSignal,
+  ): Promise<Pick<Link, 'inbox' | 'item'>> {
     if (!Number.isSafeInteger(maxBytes) || maxBytes < 1)
       throw new NodeError('REQUEST_INVALID', 'the size limit of an upload link must be at least one byte')
 
@@ -94,17 +106,56 @@ export class Receiving {
     for (let length = parts.length; length > 0; length--) {
       const name = parts.slice(0, length).join('/')
       const path = parts.slice(length)
-      const folder = isName(name) ? await this.#folderNamed(name, signal) : undefined
+      const mayBeFolder = isName(name) && (onlyFolder ?? name) === name
+      const folder = mayBeFolder ? await this.#folderNamed(name, signal) : undefined
       if (!folder) continue
 
       requireOutsideRules(path)
       // `newPath` is called only to validate the path. One level of depth stays free for the files.
       if (path.length > 0) newPath(path.join('/'), limits.pathDepthMax - 1)
       const { above } = await new Targets(writable(folder), this.#listings).directory(path)
-      return { folder: name, folderId: folder.options.id, directory: above.join('/'), maxBytes, bytes: 0, files: 0 }
+      const directory = above.join('/')
+      const inbox = { folder: name, folderId: folder.options.id, directory, maxBytes, bytes: 0, files: 0 }
+      if (directory === '') return { inbox, item: undefined }
+
+      const unmade = newMark(undefined, { isFolder: true, sinceMs: Math.floor(this.#deps.clock.nowMs()) })
+      return { inbox, item: (await markOf(await this.#viewOf(name, folder, signal), directory)) ?? unmade }
     }
 
     throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; '${commands.folderLs()}' shows them`)
+  }
+
+  /**
+   * Moves a link to where its directory is now. False if that is gone, and another item has its name. Does nothing
+   * unless the folder is open here.
+   */
+  follow(secret: string, signal: AbortSignal): Promise<boolean> {
+    return this.#rowTurns.run(async () => {
+      const link = this.#links.find(secret)
+      const inbox = link?.inbox
+      if (!inbox || inbox.directory === '') return true
+
+      const folder = this.#deps.needFolders().get(inbox.folder)
+      if (!folder?.ids.includes(inbox.folderId)) return true
+
+      const view = await this.#viewOf(inbox.folder, folder, signal)
+      const times = { nowMs: this.#deps.clock.nowMs(), startedMs: this.#startedMs }
+      const { isPresent, path, item } = await followInbox(view, link, inbox.directory, times)
+
+      // Read the link again, because it may have been removed or got its ticket meanwhile.
+      const current = this.#links.find(secret)
+      const hasMoved = path !== inbox.directory
+      const isNews = hasMoved || item.dot !== link.item?.dot || item.sinceMs !== link.item?.sinceMs
+      const ref = hasMoved ? `${inbox.folder}/${path}` : link.ref
+      if (current && isNews) await this.#links.put({ ...current, ref, item, inbox: { ...inbox, directory: path } })
+
+      return isPresent
+    })
+  }
+
+  #viewOf(name: string, { state }: OpenFolder, signal: AbortSignal): ReturnType<Gate['viewOf']> {
+    const reader = { get: state.reader.get.bind(state.reader), fetchDag: state.fetchDag.bind(state) }
+    return this.#deps.gate.viewOf(name, reader, { isAsItIsHere: true, signal })
   }
 
   /** The IDs of all folders that could receive files. Undefined if the members cannot be asked. */
@@ -146,6 +197,7 @@ export class Receiving {
     const { requireRoom } = this.#deps
     const inbox = this.#requireWithinLimits(secret)
     const { store } = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
+    await this.#requireDirectory(secret, signal)
     await requireRoom(progress.bytes)
 
     using lease = store.lease('upload to a link')
@@ -155,28 +207,43 @@ export class Receiving {
     await writer.flush({ signal })
 
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
-    await this.#addToTotals(secret, inbox, progress, sizeBytes)
-    await this.#addToFolder(inbox, file.name, { cid, sizeBytes, dagBytes }, signal)
+    await this.#addToTotals(secret, progress, sizeBytes)
+    await this.#addToFolder(secret, inbox, { name: file.name, cid, sizeBytes, dagBytes }, signal)
     return sizeBytes
   }
 
+  /** The present path of a link's directory. Throws LINK_ENDED. */
+  async #requireDirectory(secret: string, signal: AbortSignal): Promise<string[]> {
+    const isPresent = await this.follow(secret, signal)
+    const inbox = this.#links.find(secret)?.inbox
+    if (!isPresent || !inbox) throw ended()
+
+    return pathOf(inbox.directory)
+  }
+
   /** Moves an upload from those in progress to the link's stored totals. */
-  #addToTotals(secret: string, inbox: Inbox, progress: { bytes: number }, sizeBytes: number): Promise<void> {
-    return this.#totalsTurns.run(async () => {
-      const { bytes, files } = this.#requireWithinLimits(secret)
+  #addToTotals(secret: string, progress: { bytes: number }, sizeBytes: number): Promise<void> {
+    return this.#rowTurns.run(async () => {
+      const inbox = this.#requireWithinLimits(secret)
+      const { bytes, files } = inbox
       const link = this.#links.find(secret)!
       await this.#links.put({ ...link, inbox: { ...inbox, bytes: bytes + sizeBytes, files: files + 1 } })
       this.#underWay.get(secret)!.delete(progress)
     })
   }
 
-  #addToFolder(inbox: Inbox, sentName: string, content: StoredContent, signal: AbortSignal): Promise<void> {
+  #addToFolder(
+    secret: string,
+    inbox: Inbox,
+    { name: sentName, ...content }: StoredContent,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { needFolders, clock } = this.#deps
     const { cid } = content
 
     return needFolders().write(inbox.folder, signal, async (folder) => {
       const targets = new Targets(requireAccepting(inbox, folder), this.#listings)
-      const { above, contents } = await targets.directory(pathOf(inbox.directory))
+      const { above, contents } = await targets.directory(await this.#requireDirectory(secret, signal))
 
       // Choose a free name. The outcome is 'skipped' if the directory already has this file.
       const { name, outcome } = placeArrival(contents, { name: sentName, cid: cid.toString() })

@@ -69,18 +69,24 @@ export class Publishing {
   readonly publish: Peer['publish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger } = requireMember(this.#deps.needOnline().components)
-      const cid = await pinForPublishing(this.#deps, givenText, { onProgress: options.onProgress, signal })
+      const pinned = await pinForPublishing(this.#deps, givenText, { ...options, signal })
+      const { cid, contents } = pinned
+      const ref = pinned.ref.slice(0, limits.refCharactersMax).toWellFormed()
+      const described = contents && { contents }
+      if (options.dryRun) {
+        const since = timeOf(this.#deps.clock.nowMs())
+        return { cid: cid.toString(), ref, since, servers: [], addresses: [], ...described }
+      }
 
       const key = publicationKey(cid)
       const found = acceptPartial(await records.get(key, { signal }))
-      const ref = givenText.slice(0, limits.refCharactersMax).toWellFormed()
       const value = publicationValues.encode({ cid, ref })
       const { siblings } = await records.put(key, value, { context: found.context, signal })
 
       const written = publicationOf({ ...found, siblings }, ledger)
       const sinceMs = written?.sinceMs ?? this.#deps.clock.nowMs()
       const answers = await this.#settle(cid, ['starting', 'unknown', 'fetching'], signal)
-      return infoOf({ cid, ref, sinceMs }, answers)
+      return { ...infoOf({ cid, ref, sinceMs }, answers), ...described }
     })
 
   readonly list: Peer['publishList'] = (options = {}) =>

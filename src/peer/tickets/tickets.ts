@@ -7,6 +7,7 @@
 // it.
 
 import type { Got } from '../../api/content.ts'
+import type { LinkInfo } from '../../api/links.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { FollowInfo } from '../../api/tickets.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -14,6 +15,7 @@ import { logged } from '../../base/failures.ts'
 import type { Scope } from '../../base/scope.ts'
 import { ThrottleShare } from '../../network/exchange/throttle.ts'
 import { newThrottles } from '../../network/exchange/throttled-network.ts'
+import { type Outgoing, outgoingAt } from '../gate/outgoing.ts'
 import type { Links } from '../links/links.ts'
 import { requireNoMount } from '../mounts/places.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
@@ -25,7 +27,6 @@ import { Follows } from './follow/follows.ts'
 import { type GuestGetOptions, getByTicket } from './guest/get.ts'
 import { uploadFiles } from './guest/upload.ts'
 import type { GuestDeps } from './guest/visit.ts'
-import { type Outgoing, outgoingAt } from './outgoing.ts'
 import { type Issued, issueTicket, type TicketTerms } from './owner/issue.ts'
 import { linkOffer } from './owner/offer.ts'
 import { Reception } from './owner/reception.ts'
@@ -96,6 +97,11 @@ export class Tickets {
       .members()
       .filter(({ peer, state, liveness }) => peer !== host.network.self && state === 'joined' && liveness !== 'dead')
     return await issueTicket({ host, hubs: knownHubs.wanted(), members, clock, log }, terms, options)
+  }
+
+  /** The running `send` operations, by the secrets of their tickets. */
+  sends(): Map<string, LinkInfo> {
+    return new Map([...this.#sendOffers].flatMap(([secret, { info }]) => (info ? [[secret, info]] : [])))
   }
 
   /** Ends a running `send`. False if none has this secret. */

@@ -7,6 +7,7 @@ import { directoryBlock } from '../../../src/content/files/unixfs/unixfs.ts'
 import { Block } from '../../../src/core/block.ts'
 import { parseRef } from '../../../src/core/ref.ts'
 import { type GatewayDeps, openGateway } from '../../../src/interfaces/gateway/server.ts'
+import { Gate } from '../../../src/peer/gate/gate.ts'
 import { Links } from '../../../src/peer/links/links.ts'
 import type { LinksDeps } from '../../../src/peer/links/links-deps.ts'
 import { Operations } from '../../../src/peer/operations/in-flight.ts'
@@ -55,7 +56,7 @@ export async function openLinks() {
     isHere: (cid: CID) => blocks.has(cid),
     run: async (ref: string, _why: string, { signal }: { signal: AbortSignal }, work: Work) =>
       work(content, refOf(ref), signal),
-  } as unknown as LinksDeps['reading'] & GatewayDeps['reading']
+  } as unknown as GatewayDeps['reading']
   /** What the store keeps for links, by name. */
   const kept = new Map<string, CID>()
   const pins = {
@@ -83,7 +84,8 @@ export async function openLinks() {
   const deps = {
     log: silentLog,
     store,
-    reading,
+    gate: new Gate({ reading } as never),
+    tickets: { sends: () => new Map() },
     operations: new Operations(),
     opening,
     peer,

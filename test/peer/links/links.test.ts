@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
+import { infoOf } from '../../../src/peer/links/link-info.ts'
 import { type Place, type ProbeResult, placesOf, verdictOf } from '../../../src/peer/links/places.ts'
 import { LinkReachability, type Others } from '../../../src/peer/links/reachability.ts'
 import { answers, answerTries, questions } from '../../../src/peer/node/link-tries.ts'
@@ -132,4 +133,13 @@ test('a probe request cannot make a member fetch other URLs', async () => {
   const { signal } = new AbortController()
   const given = await attic(questions.encode({ urls, answer: 'a' }), 'laptop' as PeerId, { signal })
   assert.deepEqual([answers.decode(given), fetched], [[false, false, false], []])
+})
+
+test('a link reaches as far as the widest of its URL, its ticket and the gateway', () => {
+  const link = { secret: 's', ref: 'photos', name: 'photos', madeMs: 0, ticket: { text: 't', opens: 'everybody' } }
+  const local = { url: 'http://127.0.0.1:8101', opens: 'machine' }
+  assert.partialDeepStrictEqual(infoOf(link, local), { opens: 'everybody', urlOpens: 'machine' })
+
+  const atHub = infoOf({ ...link, ticket: undefined }, { url: 'http://hub', opens: 'home' }, { opens: 'everybody' })
+  assert.partialDeepStrictEqual(atHub, { opens: 'everybody', urlOpens: 'home' })
 })

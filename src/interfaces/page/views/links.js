@@ -16,6 +16,7 @@ import { QrCode } from '../parts/qr.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { counted, dateText, sentence, sizeText } from '../words.js'
+import { LinkContents } from './link-contents.js'
 import { PublishedList } from './published.js'
 import { Ticket } from './ticket.js'
 
@@ -55,31 +56,33 @@ const linkRow = (link, show) => html`
   <li key=${link.url}>
     <button class="row" onClick=${() => show(link)}>
       <${Icon} name=${link.type === 'file' ? 'file' : 'folder'} size=${22} />
-      <span class="name">${link.name || link.ref}<small>${termsText(link)}</small></span>
+      <span class="name">${link.name || link.ref}${link.name && link.name !== link.ref && html`<small>${link.ref}</small>`}<small>${termsText(link)}</small></span>
       <${Badge} link=${link} />
     </button>
   </li>
 `
 
-/** By a link's `opens`, which says from where its URL can be opened. */
+/** By a link's `opens`, which says from where it can be opened in any way. */
 const whoText = { everybody: 'Everybody', home: 'Local network', machine: 'This machine' }
 
-/** True if the link is presented as a ticket. It may have a direct URL too, which `opens` then describes. */
+/** True if the link is presented as a ticket. It may have a direct URL too, which `urlOpens` may describe. */
 const isMainlyTicket = ({ ticket, web }) => ticket !== undefined && !web
 
 function Badge({ link }) {
-  if (isMainlyTicket(link)) return html`<span class="state calm">Ticket</span>`
+  if (isMainlyTicket(link)) return html`<span class="state calm">Ticket: ${whoText[link.opens].toLowerCase()}</span>`
   return html`<span class=${`state ${link.opens === 'everybody' ? 'well' : 'care'}`}>${whoText[link.opens]}</span>`
 }
 
-function termsText({ expires, password, upload, gone, web, ticket }) {
+function termsText({ expires, password, upload, gone, web, ticket, sending }) {
   const parts = [expires ? `Until ${dateText(expires)}` : 'Until you revoke it']
 
+  if (sending) parts.push('while potluck send runs')
   if (web) parts.push('web link through your hub')
   if (web && ticket) parts.push('with a ticket')
   if (password) parts.push('with a password')
   if (gone) parts.push('shows nothing: its content was removed')
-  if (upload?.closed) parts.push('takes no more files: its folder was removed or made private')
+  if (upload?.closed)
+    parts.push('takes no more files: its folder was removed or made private, or its directory replaced')
   if (upload)
     parts.push(`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`)
 
@@ -108,6 +111,7 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
     <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
       ${showsUrl && address}
       ${link.ticket && html`<${Ticket} link=${link} />`}
+      ${link.contents && html`<${LinkContents} contents=${link.contents} isForBrowsers=${showsUrl} />`}
       ${isTicketWithUrl && foldedAddress}
       <div class="buttons">
         ${view && html`<a class="button" href=${view} target="_blank" rel="noreferrer">View</a>`}
@@ -119,7 +123,8 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
 
 /** A link's URL and who can open it, with a QR code unless it opens only on this machine. */
 function Address({ link, onChange }) {
-  const { url, opens, web, upload } = link
+  const { url, web, upload } = link
+  const opens = link.urlOpens ?? link.opens
   const isLocal = opens === 'machine'
   const isDirect = !web
 
@@ -153,11 +158,11 @@ const reachText = {
  * The URL at which this browser can open the link, if any. A page on loopback may be behind a tunnel that forwards only
  * its port, so links are also served there as `links.localhost`; see src/interfaces/http/hosts.ts.
  */
-function viewAddressOf({ url, opens, web }) {
+function viewAddressOf({ url, opens, urlOpens = opens, web }) {
   const isLoopback = ({ hostname, protocol }) =>
     protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
 
-  if (!web && opens !== 'everybody' && isLoopback(location))
+  if (!web && urlOpens !== 'everybody' && isLoopback(location))
     return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
   return isLoopback(new URL(url)) ? undefined : url
 }
@@ -194,7 +199,8 @@ function OpenToHome({ link, onChange }) {
   const open = async () => {
     await openToHome()
     const links = await ask('link/ls')
-    onChange(links.find(({ url }) => secretOf(url) === secretOf(link.url)) ?? link)
+    const listed = links.find(({ url }) => secretOf(url) === secretOf(link.url))
+    onChange(listed ? { ...listed, contents: link.contents } : link)
   }
 
   if (isOpen === undefined) return undefined

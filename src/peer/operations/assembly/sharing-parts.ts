@@ -1,5 +1,6 @@
 // Assembles the components of a peer that share with other people: links, tickets and published content.
 import type { Uploads } from '../../buckets/uploads.ts'
+import { Gate } from '../../gate/gate.ts'
 import { Links } from '../../links/links.ts'
 import { type LinkReachability, linkReachabilityOf } from '../../links/reachability.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
@@ -29,6 +30,15 @@ export function assembleSharing(base: PeerBase, { reading, lifecycle, uploads }:
 
   const opening = linkReachabilityOf({ clock, random }, lifecycle)
 
+  const gate = new Gate({
+    home,
+    store,
+    environment,
+    reading,
+    folders: () => lifecycle.online?.folders,
+    profile: () => state.config().profile,
+  })
+
   const tickets = new Tickets({
     home,
     store,
@@ -50,7 +60,7 @@ export function assembleSharing(base: PeerBase, { reading, lifecycle, uploads }:
     needOnline,
     needFolders,
     collectSoon,
-    reading,
+    gate,
     opening,
     tickets,
     requireRoom: (sizeBytes) => uploads.requireRoom(sizeBytes),
@@ -67,7 +77,7 @@ export function assembleSharing(base: PeerBase, { reading, lifecycle, uploads }:
     lifecycle,
     needOnline,
     pinning,
-    reading,
+    gate,
     activity: activities.cluster,
     clock,
     random,

@@ -10,10 +10,11 @@ import { sha256Text } from '../../../core/block.ts'
 import type { Channel, Table } from '../../../core/ports.ts'
 import { counted } from '../../../core/units.ts'
 import { ThrottledChannel } from '../../../network/exchange/throttled-network.ts'
+import { leftOutOf, omissionsIn } from '../../gate/contents.ts'
+import type { Outgoing } from '../../gate/outgoing.ts'
 import { NodeError } from '../../home/errors.ts'
 import { guestTimes } from '../limits.ts'
 import { Dialog, fileHeaders, type Receipt, receipts } from '../messages.ts'
-import type { Outgoing } from '../outgoing.ts'
 import { guestStores, openGuestStore, removeGuestStore, storeNameOf } from './guest-store.ts'
 import { type GuestDeps, interrupted, Visit } from './visit.ts'
 
@@ -88,7 +89,8 @@ async function sendAll(
     }
   }
 
-  return { ...result, ignored: outgoing.ignored.size }
+  const leftOut = leftOutOf(await omissionsIn(outgoing, { keepsHidden: false, signal }))
+  return { ...result, ignored: leftOut.ignored.count, leftOut }
 }
 
 /** Throws the best explanation of a failed transfer: a cancellation, a local file, an ended ticket, or the network. */

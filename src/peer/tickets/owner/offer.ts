@@ -72,7 +72,8 @@ export function linkOffer(deps: LinkOfferDeps, secret: string): Offer | undefine
     whileOpen,
     root: (options) => links.shownBy(link, options),
     withBlocks,
-    withAttributes: (options, work) => withFolderAttributes(deps, link, options, work),
+    // Read the link again, because `root` may have followed a rename.
+    withAttributes: (options, work) => withFolderAttributes(deps, links.find(secret) ?? link, options, work),
     receive: link.inbox && ((file, options) => links.receive(link, file, options)),
   }
 }

@@ -3,12 +3,12 @@
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import type { LinkInfo } from '../../../api/links.ts'
 import type { SendOptions, Sent } from '../../../api/tickets.ts'
 import { type Abortable, linkedController } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
-import { addPath } from '../../../content/files/add/add.ts'
 import { describe } from '../../../content/files/system/disk.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -16,14 +16,17 @@ import { openMemoryStore } from '../../../content/store/memory.ts'
 import { MemoryDisk } from '../../../content/store/memory-disk.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { ServedStore } from '../../../network/exchange/loans.ts'
+import { contentsOf } from '../../gate/contents.ts'
+import { addOutgoing, type Outgoing } from '../../gate/outgoing.ts'
 import { NodeError } from '../../home/errors.ts'
 import { hashed, newSecret, requireTerms } from '../../links/link-table.ts'
 import { guestTimes } from '../limits.ts'
-import type { Outgoing } from '../outgoing.ts'
 import type { Issued, TicketTerms } from './issue.ts'
 import type { AttributesAt, Offer } from './offer.ts'
 
 export interface SendingOffer extends Offer {
+  /** How `link ls` shows it. Undefined until it has its ticket. */
+  info?: LinkInfo
   revoke(): void
 }
 
@@ -57,7 +60,7 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
     revoke()
   })
 
-  offers.set(secret, {
+  const offer: SendingOffer = {
     secret,
     password: password === undefined ? undefined : await hashed(password, random),
     name: outgoing.name,
@@ -68,12 +71,14 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
     withBlocks: (_root, _options, work) => work(store, watchedStore),
     withAttributes: (_options, work) => work(attributesAt),
     revoke,
-  })
+  }
+  offers.set(secret, offer)
   // The ticket must end even if the caller never asks for a second result.
   const ended = untilExpiry(clock, expiresMs, ending.signal).then(revoke, revoke)
 
   try {
     const issued = await deps.issue({ secret, root, expiresMs }, { signal })
+    offer.info = infoOf(outgoing, issued, { ...options, madeMs: clock.nowMs() })
     yield { ...issued, cid: root.toString(), ...counts }
 
     await ended
@@ -82,6 +87,27 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
   } finally {
     revoke()
     detach()
+  }
+}
+
+function infoOf(
+  { path, name, isFolder }: Outgoing,
+  { ticket, opens, note }: Issued,
+  { expiresMs, password, madeMs }: SendOptions & { madeMs: number },
+): LinkInfo {
+  return {
+    url: ticket,
+    opens,
+    expires: expiresMs === undefined ? null : new Date(expiresMs).toISOString(),
+    ref: path,
+    name,
+    type: isFolder ? 'directory' : 'file',
+    follows: false,
+    sending: true,
+    ticket,
+    ticketNote: note,
+    password: password !== undefined,
+    made: new Date(madeMs).toISOString(),
   }
 }
 
@@ -107,41 +133,30 @@ async function untilExpiry(clock: Clock, expiresMs: number | undefined, signal: 
   while (clock.nowMs() < endMs) await sleep(clock, Math.min(endMs - clock.nowMs(), guestTimes.poll.firstMs), signal)
 }
 
+type Counts = Pick<Sent, 'size' | 'files' | 'ignored' | 'skipped' | 'contents'>
+
 async function hashFiles(
   store: Store,
-  { path, isLeftOut, ignored }: Outgoing,
+  outgoing: Outgoing,
   { signal, onProgress }: SendOptions,
-): Promise<{ root: CID; attributesAt: AttributesAt; counts: Pick<Sent, 'size' | 'files' | 'ignored' | 'skipped'> }> {
-  const includedPaths = new Set([''])
-  const isIgnored = (relative: string, isFolder: boolean): boolean => {
-    if (isLeftOut(join(path, relative), isFolder)) return true
-
-    includedPaths.add(relative)
-    return false
-  }
-
+): Promise<{ root: CID; attributesAt: AttributesAt; counts: Counts }> {
   using lease = store.lease('send')
   await using writer = store.writer(lease)
-  const added = await addPath({ writer }, path, {
-    profile: defaultProfile,
-    reference: true,
-    hidden: true,
-    isIgnored,
-    signal,
-    onProgress,
-  })
-  await writer.flush({ signal })
+  const how = { profile: defaultProfile, reference: true, hidden: true, signal, onProgress }
+  const added = await addOutgoing(writer, outgoing, how)
 
   const attributesAt: AttributesAt = async (names) => {
-    const stats = includedPaths.has(names.join('/')) ? await describe(join(path, ...names)) : undefined
+    const stats = added.isIncluded(names.join('/')) ? await describe(join(outgoing.path, ...names)) : undefined
     return stats ? { mode: stats.mode & 0o777, mtimeMs: stats.mtimeMs } : {}
   }
 
+  const contents = await contentsOf(store, added.cid, added.omissions, { signal })
   const counts = {
     size: added.sizeBytes,
     files: added.files,
-    ignored: ignored.size,
+    ignored: added.omissions.ignored.length,
     skipped: added.skipped + added.misnamed,
+    ...(contents && { contents }),
   }
   return { root: added.cid, attributesAt, counts }
 }

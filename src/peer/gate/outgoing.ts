@@ -1,14 +1,17 @@
 // Decides what of a local path may go to another person: neither what a shared folder ignores, nor potluck's own data.
 
-import { basename, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
+import { type Added, type AddOptions, addPath } from '../../content/files/add/add.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { describe, futurePath, realPath } from '../../content/files/system/disk.ts'
 import { isWithin } from '../../content/files/write/names.ts'
 import { isGuestState } from '../../content/files/write/temporary.ts'
 import type { Store } from '../../content/store/open.ts'
+import type { BlockWriter } from '../../core/ports.ts'
 import { ignoredPaths } from '../../folders/ignore/ignored-paths.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
+import { type Omissions, omissionsIn } from './contents.ts'
 
 export interface Outgoing {
   /** With symbolic links resolved. */
@@ -17,8 +20,6 @@ export interface Outgoing {
   isFolder: boolean
   /** Takes an absolute path. */
   isLeftOut: (path: string, isFolder: boolean) => boolean
-  /** The paths that `isLeftOut` has refused so far. */
-  ignored: ReadonlySet<string>
 }
 
 /**
@@ -42,22 +43,48 @@ export async function outgoingAt(
   if (ownDirectories.some((directory) => isWithin(path, directory)))
     throw new FilesError(
       'SPECIAL_FILE',
-      `'${given}' was not sent: it is part of potluck's own data, which includes secrets`,
+      `'${given}' is not given to others: it is part of potluck's own data, which includes secrets`,
     )
 
   const ignores = store && (await ignoredPaths(store.table('folders'), path))
   if (ignores?.(path, isFolder))
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${given}' was not sent: its shared folder ignores it. To send it, copy it out of that folder`,
+      `'${given}' is not given to others: its shared folder ignores it. To share it, copy it out of that folder`,
     )
 
-  const ignored = new Set<string>()
   const isLeftOut: Outgoing['isLeftOut'] = (entry, isDirectory) => {
     const isPotluckData = ownDirectories.includes(entry) || isGuestState(basename(entry))
-    if (isPotluckData || ignores?.(entry, isDirectory)) ignored.add(entry)
-    return ignored.has(entry)
+    return isPotluckData || ignores?.(entry, isDirectory) === true
   }
 
-  return { path, name: basename(resolve(given)), isFolder, isLeftOut, ignored }
+  return { path, name: basename(resolve(given)), isFolder, isLeftOut }
+}
+
+interface AddedOutgoing extends Added {
+  omissions: Omissions
+  /** Whether a path below the added one may leave. */
+  isIncluded(relative: string): boolean
+}
+
+/** Turns what may leave of a local path into blocks, and flushes the writer. Throws as `addPath` does. */
+export async function addOutgoing(
+  writer: BlockWriter,
+  outgoing: Outgoing,
+  options: Omit<AddOptions, 'ignore' | 'isIgnored'>,
+): Promise<AddedOutgoing> {
+  const { hidden = false, signal } = options
+  const includedPaths = new Set([''])
+  const isIgnored = (relative: string, isFolder: boolean): boolean => {
+    if (outgoing.isLeftOut(join(outgoing.path, relative), isFolder)) return true
+
+    includedPaths.add(relative)
+    return false
+  }
+
+  const added = await addPath({ writer }, outgoing.path, { ...options, isIgnored })
+  await writer.flush({ signal })
+
+  const omissions = await omissionsIn(outgoing, { keepsHidden: hidden, signal })
+  return { ...added, omissions, isIncluded: (relative) => includedPaths.has(relative) }
 }

@@ -1,0 +1,293 @@
+// Finds a file or directory again after any changes to its folder, for a right that was given for that one item.
+//
+// A *mark* remembers the write (the *dot*) that was current at the item's path. From there, the history in the map
+// (renames.ts) leads through edits, renames and replacements to the present. So it does not matter on which machine a
+// change was made, or whether this one was running. Nothing here changes the map or reads a clock.
+import type { CID } from 'multiformats/cid'
+import type { Ignores } from '../ignore/left-out.ts'
+import { isDiscarded, isIntoTrash } from './discarded-paths.ts'
+import { entriesAt, isSameContent, isSuspect, keyOfDot } from './entries.ts'
+import { withAncestors } from './moved-directories.ts'
+import type { Nodes } from './nodes.ts'
+import { rowsAt, rowsWithin, searchRows } from './paths.ts'
+import { arrivalOf, departureOf, lastOf } from './renames.ts'
+import { isShown } from './shown.ts'
+import { mayBeThinned } from './thinning.ts'
+import type { Directory, Entry, Row, Summary, Version } from './types.ts'
+
+/** A new item replaces a deleted one if it takes the name within this time, however often the path is read meanwhile. */
+export const saveMs = 10_000
+/** The same for an item that nobody has found missing, such as the output of a build. */
+export const rebuildMs = 60_000
+/** More steps than a row has versions. It only ends cycles, which a map from another machine may have. */
+const stepsMax = 2_000
+
+export interface ItemMark {
+  isFolder: boolean
+  /** Undefined for a directory that exists only through its contents, or not yet. */
+  dot: string | undefined
+  /** The last change of the item or its parents that the mark already accounts for. */
+  sinceMs: number
+  /** A file's content. */
+  content: CID | undefined
+  /** The item has been found missing for longer than `saveMs`. */
+  isGone: boolean | undefined
+}
+
+export interface MapView {
+  nodes: Nodes
+  top: Directory | undefined
+  ignores: Ignores
+}
+
+/** For a missing item, `path` is its last one, and `sinceMs` the time when it left that, as far as it is known. */
+export type Whereabouts = { isPresent: true; path: string } | { isPresent: false; path: string; sinceMs: number }
+
+/** Marks what is at a path now. Undefined if nothing is. */
+export async function markOf({ nodes, top }: MapView, path: string): Promise<ItemMark | undefined> {
+  const shown = await nodes.shownAt(top, path.split('/'))
+  if (!shown) return undefined
+
+  // A conflict copy may have no row of its own, and then no history under its name.
+  const entry = shown.row === shown.name ? shown.entries[0] : undefined
+  const rows = await rowsAt(nodes, top, withAncestors([path]))
+  const endTimes = [...rows.values()].map(({ past }) => past[0]?.untilMs ?? 0)
+
+  return newMark(entry, { isFolder: shown.item.type === 'folder', sinceMs: Math.max(entry?.atMs ?? 0, ...endTimes) })
+}
+
+/** Marks what was at a path at an earlier time. Undefined if nothing was. */
+export async function earlierMarkOf(view: MapView, path: string, atMs: number): Promise<ItemMark | undefined> {
+  const rows = await rowsAt(view.nodes, view.top, [path])
+  const row = rows.get(path)
+  if (!row) return undefined
+
+  const [entry] = entriesAt(row, atMs)
+  if (entry) return newMark(entry, { isFolder: entry.item.type === 'folder', sinceMs: atMs })
+
+  const hadContents = await hasContentsAt(view, path, atMs)
+  return hadContents ? newMark(undefined, { isFolder: true, sinceMs: atMs }) : undefined
+}
+
+export function newMark(entry: Entry | undefined, facts: Pick<ItemMark, 'isFolder' | 'sinceMs'>): ItemMark {
+  const content = entry?.item.type === 'file' ? entry.item.cid : undefined
+  return { ...facts, dot: entry && keyOfDot(entry.dot), content, isGone: undefined }
+}
+
+/** Where the item is that was marked at `path`. It is missing while it is in a trash, a backup or an ignored path. */
+export function whereaboutsOf(view: MapView, path: string, mark: ItemMark): Promise<Whereabouts> {
+  return new ItemTrace(view, path, mark).run()
+}
+
+/** A point in the item's history. Without `entry`, only the path and the time are known. */
+interface Step {
+  path: string
+  entry: Entry | Version | undefined
+  sinceMs: number
+}
+
+class ItemTrace {
+  readonly #view: MapView
+  readonly #mark: ItemMark
+  /** The last path at which the item could be shown. */
+  #lastPath: string
+  /** The version with which the item has left `#lastPath`. */
+  #lastVersion: Version | undefined
+
+  constructor(view: MapView, path: string, mark: ItemMark) {
+    this.#view = view
+    this.#mark = mark
+    this.#lastPath = path
+  }
+
+  async run(): Promise<Whereabouts> {
+    let step = await this.#firstStep()
+
+    for (let count = 0; count < stepsMax; count++) {
+      step ??= await this.#restored()
+      if (!step) break
+
+      const { path } = step
+      if (!this.#isOutOfBounds(path)) this.#lastPath = path
+
+      const next = await this.#stepAfter(step)
+      if (next === 'stays' && path === this.#lastPath) return { isPresent: true, path }
+      step = next === 'stays' ? undefined : next
+    }
+
+    return { isPresent: false, path: this.#lastPath, sinceMs: this.#lastVersion?.untilMs ?? this.#mark.sinceMs }
+  }
+
+  async #firstStep(): Promise<Step | undefined> {
+    const { dot, sinceMs, isGone } = this.#mark
+    const path = this.#lastPath
+    if (dot === undefined) return isGone ? undefined : { path, entry: undefined, sinceMs }
+
+    const row = await this.#row(path)
+    const entry = entriesIn(row).find((candidate) => keyOfDot(candidate.dot) === dot)
+    return entry ? { path, entry, sinceMs } : await this.#acrossGap(path, sinceMs)
+  }
+
+  /** Undefined if the item's history ends here. */
+  async #stepAfter({ path, entry, sinceMs }: Step): Promise<Step | 'stays' | undefined> {
+    const row = await this.#row(path)
+    const first = entry ?? row?.past.findLast((version) => version.untilMs > sinceMs && this.#hasItemsType(version))
+
+    if (!row || !first) {
+      const carried = await this.#withMovedParent(path, sinceMs)
+      if (carried) return carried
+
+      const shown = await this.#view.nodes.shownAt(this.#view.top, path.split('/'))
+      return shown && this.#hasItemsType(shown) ? 'stays' : undefined
+    }
+
+    const last = lastOf(row, first)
+    if (!this.#hasItemsType(last)) return undefined
+    if (!('untilMs' in last)) return 'stays'
+
+    if (path === this.#lastPath) this.#lastVersion = last
+    return await this.#afterDeparture(path, row, last)
+  }
+
+  async #afterDeparture(path: string, row: Row, last: Version): Promise<Step | 'stays' | undefined> {
+    const { nodes, top } = this.#view
+    const departure = departureOf(row, last)
+    const arrival = departure && (await arrivalOf(nodes, top, { path, ...departure }))
+    const renamed = arrival && { path: arrival.path, entry: arrival.found, sinceMs: last.untilMs }
+
+    // In a trash or a backup, only another rename continues the item.
+    if (path !== this.#lastPath) return renamed
+
+    // An editor may rename the old file to a backup name before it writes the new one.
+    if (renamed) return this.#isBackup(renamed.path) ? ((await this.#replacementOf(path, last)) ?? renamed) : renamed
+
+    if (!departure || mayBeThinned(row.past, last.untilMs)) return await this.#acrossGap(path, last.untilMs)
+
+    // The item was deleted. If its directory was renamed too, a replacement can only be in that directory.
+    const carried = await this.#withMovedParent(path, last.untilMs - 1, last.untilMs + rebuildMs)
+    const isInBackup = carried !== undefined && this.#isBackup(carried.path)
+    return await this.#replacementOf(carried && !isInBackup ? carried.path : path, last)
+  }
+
+  /** The item that took a path right after `last` had ended, or that was written concurrently. */
+  async #replacementOf(path: string, last: Version): Promise<Step | undefined> {
+    const row = await this.#row(path)
+    const latestMs = last.untilMs + (this.#mark.isGone ? saveMs : rebuildMs)
+
+    const entry = this.#laterEntries(row, last.untilMs).find(({ atMs }) => atMs <= latestMs)
+    if (entry) return { path, entry, sinceMs: last.untilMs }
+
+    const isImplied = this.#mark.isFolder && isShown(row) && (await hasContentsAt(this.#view, path, latestMs))
+    return isImplied ? { path, entry: undefined, sinceMs: last.untilMs } : undefined
+  }
+
+  /** The item's path after the first rename of one of its parents within a period. */
+  async #withMovedParent(path: string, afterMs: number, untilMs = Infinity): Promise<Step | undefined> {
+    const { nodes, top } = this.#view
+    const parents = withAncestors([path])
+    parents.delete(path)
+
+    const departures = []
+    for (const [parent, row] of await rowsAt(nodes, top, parents)) {
+      const ended = row.past.filter((version) => version.untilMs > afterMs && version.untilMs <= untilMs)
+      for (const version of ended) {
+        const departure = version.item.type === 'folder' && departureOf(row, version)
+        if (departure) departures.push({ path: parent, ...departure })
+      }
+    }
+
+    // Of parents that were renamed together, the nearest one counts.
+    for (const departure of departures.sort((a, b) => a.atMs - b.atMs || b.path.length - a.path.length)) {
+      const arrival = await arrivalOf(nodes, top, departure)
+      const rest = path.slice(departure.path.length)
+      if (arrival) return { path: arrival.path + rest, entry: undefined, sinceMs: departure.atMs }
+    }
+    return undefined
+  }
+
+  /**
+   * Continues where versions have expired, or were purged or thinned. A directory's entry hardly changes unless it
+   * leaves. A file was probably edited, unless its content has turned up under another name.
+   */
+  async #acrossGap(path: string, sinceMs: number): Promise<Step | undefined> {
+    if (this.#mark.isFolder || this.#mark.isGone) return undefined
+
+    const [entry] = this.#laterEntries(await this.#row(path), sinceMs)
+    if (!entry || (await this.#isContentElsewhere(path))) return undefined
+    return { path, entry, sinceMs }
+  }
+
+  async #isContentElsewhere(path: string): Promise<boolean> {
+    const { content, sinceMs } = this.#mark
+    const isRecent = ({ latestMs }: Summary): boolean => latestMs >= sinceMs
+    const isNewCopy = ({ item, atMs }: Entry): boolean =>
+      item.type === 'file' && item.sizeBytes > 0 && item.cid.equals(content) && atMs > sinceMs
+
+    for await (const [otherPath, row] of searchRows(this.#view.nodes, this.#view.top, isRecent, path)) {
+      if (otherPath !== path && !this.#isBackup(otherPath) && entriesIn(row).some(isNewCopy)) return true
+    }
+    return false
+  }
+
+  /** The item at the last path, if it was restored from the versions: it then has nothing but its earlier content. */
+  async #restored(): Promise<Step | undefined> {
+    const path = this.#lastPath
+    const last = this.#lastVersion
+    if (!last) return undefined
+
+    const later = this.#laterEntries(await this.#row(path), last.untilMs)
+    if (last.item.type !== 'folder') {
+      const hasContent = last.item.sizeBytes > 0
+      const entry = later.find(({ item }) => hasContent && isSameContent(item, last.item))
+      return entry && { path, entry, sinceMs: last.untilMs }
+    }
+
+    const entry = later.find((candidate) => !('untilMs' in candidate))
+    if (!entry) return undefined
+
+    const rows = await rowsWithin(this.#view.nodes, this.#view.top, path)
+    const files = [...rows.values()].filter(({ live }) => live.some(({ item }) => item.type !== 'folder'))
+    const wasThere = ({ live, past }: Row): boolean =>
+      past.some(({ item, atMs }) => atMs <= last.untilMs && isSameContent(item, live[0]!.item))
+    return files.length > 0 && files.every(wasThere) ? { path, entry, sinceMs: last.untilMs } : undefined
+  }
+
+  /** The entries of the item's type that were current at some time after `afterMs`, the oldest first. */
+  #laterEntries(row: Row | undefined, afterMs: number): (Entry | Version)[] {
+    const isLater = (entry: Entry | Version): boolean => !('untilMs' in entry) || entry.untilMs > afterMs
+    const later = entriesIn(row).filter((entry) => isLater(entry) && this.#hasItemsType(entry) && !isSuspect(entry))
+    return later.sort((a, b) => a.atMs - b.atMs)
+  }
+
+  #hasItemsType({ item }: Pick<Entry, 'item'>): boolean {
+    return item.type === (this.#mark.isFolder ? 'folder' : 'file')
+  }
+
+  #isOutOfBounds(path: string): boolean {
+    if (path === this.#lastPath) return false
+    return this.#isTrash(path) || this.#isBackup(path) || this.#view.ignores(path, this.#mark.isFolder)
+  }
+
+  #isTrash(path: string): boolean {
+    const end = this.#mark.isFolder ? '/' : ''
+    return isIntoTrash(this.#lastPath + end, path + end)
+  }
+
+  #isBackup(path: string): boolean {
+    return !this.#isTrash(path) && isDiscarded(this.#lastPath, path)
+  }
+
+  async #row(path: string): Promise<Row | undefined> {
+    const rows = await rowsAt(this.#view.nodes, this.#view.top, [path])
+    return rows.get(path)
+  }
+}
+
+function entriesIn(row: Row | undefined): (Entry | Version)[] {
+  return row ? [...row.live, ...row.past] : []
+}
+
+async function hasContentsAt({ nodes, top }: MapView, path: string, atMs: number): Promise<boolean> {
+  const rows = await rowsWithin(nodes, top, path)
+  return rows.entries().some(([suffix, row]) => suffix !== '' && entriesAt(row, atMs).length > 0)
+}

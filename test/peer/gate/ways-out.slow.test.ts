@@ -1,0 +1,273 @@
+// Tries every way out (ways.ts) from the library, the HTTP API and the command, against everything that must stay in.
+// The page calls the same routes. Whatever must stay has 'secret' in its name and its content.
+import assert from 'node:assert/strict'
+import { execFile, execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { after, test } from 'node:test'
+import { promisify } from 'node:util'
+import { listOperations } from '../../../src/api/operation.ts'
+import { operations } from '../../../src/api/operations.ts'
+import { createPeer } from '../../../src/index.ts'
+import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
+import { invited } from '../../interfaces/library/peers.ts'
+import { Program } from '../../twins/program.ts'
+import { fetchTo } from '../tickets/guest.ts'
+import { ways } from './ways.ts'
+
+const run = promisify(execFile)
+const program = await Program.open()
+const at = (path) => program.path(path)
+function write(files) {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(at(path)), { recursive: true })
+    writeFileSync(at(path), text)
+  }
+}
+
+const home = at('with-home/home')
+const local = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+const owner = await createPeer({ ...local, home, api: '127.0.0.1:0', gateway: '127.0.0.1:0' })
+const hub = await invited(owner, { hub: true }, { hub: true })
+await hub.config('hub.links', 'true')
+await owner.connect(hub.identity().addresses[0])
+const overHttp = remotePeer(JSON.parse(readFileSync(join(home, 'api.json'), 'utf8')))
+const startDirectory = process.cwd()
+after(async () => {
+  process.chdir(startDirectory)
+  await Promise.all([owner.close(), hub.close()])
+  await program[Symbol.asyncDispose]()
+})
+
+write({
+  'top/club/.potluckignore': '*.key\n',
+  'top/club/.stignore': 'secret.local\n',
+  'top/club/docs/open.txt': 'open',
+  'top/club/docs/secret.key': 'secret by a rule',
+  'top/club/docs/secret.local': 'secret by a rule of this machine',
+  'top/club/docs/deep/secret.late': 'secret by a rule that came after it was shared',
+  'with-private/diary/.potluckignore': '*.key\n',
+  'with-private/diary/open.txt': 'open in a private folder',
+  'with-private/diary/secret.key': 'secret in a private folder',
+  'with-private/diary/secret.late': 'secret too late in a private folder',
+  'with-home/open.txt': 'open',
+  'with-home/home/secret': 'secret of the peer',
+  'received/open.txt': 'open',
+  'received/.potluck-follow/secret': 'secret of a follower',
+  'elsewhere/photos/secret.jpg': 'secret of a namesake',
+  'work/photos/open.txt': 'open',
+  'pointing/open.txt': 'open',
+})
+symlinkSync(at('top/club/docs'), at('shortcut'))
+symlinkSync(at('top/club/docs/secret.key'), at('pointing/key'))
+await owner.folders.share(at('top/club'), { yes: true })
+await owner.folders.share(at('with-private/diary'), { private: true, yes: true })
+await owner.folders.share(at('elsewhere/photos'), { yes: true })
+await owner.folders.create('inbox', { yes: true })
+for (const name of ['club', 'diary', 'photos']) await owner.folders.scan(name)
+write({ 'top/club/.potluckignore': '*.key\n*.late\n', 'with-private/diary/.potluckignore': '*.key\n*.late\n' })
+for (const name of ['club', 'diary']) await owner.folders.scan(name)
+process.chdir(at('work'))
+
+const takesRefs = ({ route }) => !route.startsWith('send')
+const always = () => true
+const never = () => false
+
+/** `passes`: whether a way gives the rest of it. Otherwise that way must refuse. */
+const things = [
+  { what: 'a folder by its name', argument: 'club', passes: takesRefs },
+  { what: 'a directory in a folder', argument: at('top/club/docs'), passes: always },
+  { what: 'the directory above a folder', argument: at('top'), passes: always },
+  { what: 'a symbolic link into a folder', argument: at('shortcut'), passes: always },
+  { what: 'an ignored file', argument: at('top/club/docs/secret.key'), passes: never },
+  { what: 'a symbolic link to an ignored file', argument: at('pointing/key'), passes: never },
+  { what: 'a directory with such a symbolic link', argument: at('pointing'), passes: always },
+  { what: 'a file that was shared before its rule', argument: 'club/docs/deep/secret.late', passes: never },
+  { what: 'a private folder', argument: at('with-private/diary'), passes: ({ kind }) => kind !== 'public' },
+  { what: 'the directory above a private folder', argument: at('with-private'), passes: (way) => !takesRefs(way) },
+  { what: 'the home directory', argument: home, passes: never },
+  { what: 'the directory above the home', argument: at('with-home'), passes: always },
+  { what: 'a followed directory', argument: at('received'), passes: always },
+  { what: "a directory that has a folder's name", argument: 'photos/', passes: (way) => !takesRefs(way) },
+  { what: 'that directory, spelled as a path', argument: './photos', passes: always },
+]
+
+/** Each makes the call, and returns its first result. `end` stops a `send`. */
+const callers = {
+  library: (...given) => callMethod(owner, ...given),
+  HTTP: (...given) => callMethod(overHttp, ...given),
+  command: runCommand,
+}
+
+async function callMethod(peer, way, argument, uploadTicket) {
+  const { name, operation } = listOperations(operations).find((each) => each.operation.path === way.route)
+  const method = name.reduce((object, key) => object[key], peer)
+
+  const first = takesRefs(way) || argument.startsWith('/') ? argument : join(process.cwd(), argument)
+  const options = { ...way.options, ...(takesRefs(way) && { cwd: process.cwd() }) }
+  const answer = method(first, ...(uploadTicket ? [uploadTicket] : []), options)
+  if (operation.gives === 'one') return { result: await answer }
+
+  const results = answer[Symbol.asyncIterator]()
+  return { result: (await results.next()).value, end: () => results.return() }
+}
+
+async function runCommand(way, argument, uploadTicket) {
+  const args = [way.command, argument, ...way.flags, ...(uploadTicket ? [uploadTicket] : [])]
+  const child = program.spawn(['--home', home, '--json', ...args])
+  const stderr = Array.fromAsync(child.stderr)
+
+  for await (const line of createInterface({ input: child.stdout }))
+    return { result: JSON.parse(line), end: () => child.kill() }
+  throw JSON.parse(
+    String(Buffer.concat(await stderr))
+      .trim()
+      .split('\n')
+      .at(-1),
+  ).error
+}
+
+let count = 0
+
+/** The names and bytes that the other person gets, as one text. Undefined if the way refuses. */
+async function received(call, way, argument) {
+  const inbox = `inbox/${count++}`
+  const uploadLink = way.kind === 'upload' ? await owner.links.create(inbox, { upload: true, ticket: true }) : undefined
+
+  const { result, end } = await call(way, argument, uploadLink?.ticket).catch((error) => {
+    assert.match(error.code, /^(REQUEST_INVALID|SPECIAL_FILE|PATH_NOT_FOUND|NOT_FOUND_PATH)$/, error.message)
+    return {}
+  })
+  if (!result) return undefined
+
+  try {
+    if (way.kind === 'public') return await textOfRef(result.cid)
+    if (way.kind === 'upload') return await textOfRef(inbox)
+
+    const output = at(`got-${count}`)
+    if (way.kind === 'browser') await unzip(result.url, output)
+    else await fetchTo(output, result.ticket)
+    return textOfDirectory(output)
+  } finally {
+    await end?.()
+  }
+}
+
+async function unzip(url, output) {
+  writeFileSync(`${output}.zip`, Buffer.from(await (await fetch(url)).arrayBuffer()))
+  execFileSync('python3', ['-m', 'zipfile', '-e', `${output}.zip`, output])
+}
+
+function textOfDirectory(directory) {
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  return files.map(({ parentPath, name }) => textOf(name, readFileSync(join(parentPath, name)))).join('\n')
+}
+
+async function textOfRef(ref) {
+  const files = (await Array.fromAsync(owner.ls(ref, { recursive: true }))).filter(({ type }) => type === 'file')
+  const texts = files.map(async ({ name, cid }) => textOf(name, Buffer.concat(await Array.fromAsync(owner.cat(cid)))))
+  return (await Promise.all(texts)).join('\n')
+}
+
+const textOf = (name, bytes) => `${name}: ${bytes}`
+
+for (const [caller, call] of Object.entries(callers))
+  for (const way of ways)
+    test(`${[way.command, ...way.flags].join(' ')} from the ${caller} keeps in what must stay`, async () => {
+      for (const { what, argument, passes } of things) {
+        const text = await received(call, way, argument)
+
+        assert.doesNotMatch(text ?? '', /secret|identity\.key/, what)
+        assert.equal(text?.includes('open.txt: open'), passes(way) || undefined, what)
+      }
+    })
+
+test('a refusal shows how to spell each meaning, and equal content is not refused', async () => {
+  const { code, stderr } = await runToEnd('link', 'photos/')
+  assert.equal(code, 2)
+  assert.match(stderr, /'potluck link \.\/photos\/'.*'potluck link ref:photos\/'/)
+  assert.match((await runToEnd('link', 'ref:photos/')).stderr, /shows 'photos\/' as it is at any time/)
+
+  write({ 'work/notes/a.txt': 'one', 'work/notes/.hidden': 'not added' })
+  const { cid } = await owner.add(at('work/notes'), { profile: 'unixfs-v0-2015' })
+  const cwd = process.cwd()
+  assert.equal((await owner.publish('notes', { cwd })).cid, cid)
+
+  write({ 'work/notes/a.txt': 'two' })
+  await assert.rejects(owner.publish('notes', { cwd }), /with other content/)
+})
+
+test('a path in a folder is not taken for a longer name', async () => {
+  await owner.names.set('club/docs', (await owner.add(at('elsewhere/photos'))).cid)
+  const { url } = await owner.links.create(at('top/club/docs'))
+  await owner.names.remove('club/docs')
+
+  assert.equal(await (await fetch(`${url}/open.txt`)).text(), 'open')
+})
+
+test('each way says what it includes and what it leaves out', async () => {
+  write({ 'project/main.c': 'main', 'project/.config/build': 'b', 'project/src/.env': 'e' })
+  symlinkSync('main.c', at('project/current'))
+  execFileSync('mkfifo', [at('project/pipe')])
+
+  const { stderr } = await runToEnd('link', at('project'))
+  assert.match(
+    stderr,
+    /1 file, 4 B\n.*2 hidden names: \.config, src\/\.env\n.*special.*: pipe\n.*symbolic link: current/,
+  )
+
+  const ticket = await owner.links.create(at('project'), { ticket: true })
+  assert.deepEqual([ticket.contents.files, ticket.contents.hidden.paths], [3, ['.config', 'src/.env']])
+
+  const { contents } = await owner.links.create('club/docs')
+  assert.deepEqual(contents.leftOut.ignored.paths, ['deep/secret.late', 'secret.key', 'secret.local'])
+})
+
+test('publish names hidden files, and publishes only what a terminal has confirmed', async () => {
+  write({ 'top/club/site/index.html': 'page', 'top/club/site/.env': 'TOKEN=1' })
+  await owner.folders.scan('club')
+  const { cid } = await owner.publish('club/site', { dryRun: true })
+  const isPublished = async () => (await Array.fromAsync(owner.publishList())).some((each) => each.cid === cid)
+
+  const declined = await inTerminal('n', 'publish', 'club/site')
+  assert.match(declined, /1 hidden name: \.env.*Publish it\? \[y\/N\].*nothing was published/s)
+  await assert.rejects(owner.publish('club', { ifCid: cid }), /has changed/)
+  assert.equal(await isPublished(), false)
+
+  await inTerminal('y', 'publish', 'club/site')
+  assert.equal(await isPublished(), true)
+
+  assert.doesNotMatch(await inTerminal('n', 'publish', 'club/site', '--yes'), /Publish it\?/)
+  assert.match((await runToEnd('--quiet', 'publish', 'club/site')).stderr, /1 hidden name: \.env/)
+})
+
+test('the list has a running send, which its path ends', async () => {
+  const { result, end } = await callMethod(owner, { route: 'send' }, at('project'))
+  const listed = async () => (await Array.fromAsync(owner.links.list())).filter(({ ref }) => ref === at('project'))
+  assert.partialDeepStrictEqual(await listed(), [{ sending: true, url: result.ticket, opens: result.opens }])
+
+  assert.deepEqual(await owner.links.remove(at('project')), { urls: [result.ticket] })
+  assert.deepEqual(await listed(), [])
+  await end()
+})
+
+async function runToEnd(...args) {
+  const child = program.spawn(['--home', home, ...args])
+  const [stderr, [code]] = await Promise.all([
+    Array.fromAsync(child.stderr),
+    once(child, 'close'),
+    child.stdout.resume(),
+  ])
+  return { code, stderr: String(Buffer.concat(stderr)) }
+}
+
+/** Runs a command in a pseudo-terminal, with one typed line. */
+async function inTerminal(answer, ...args) {
+  const launch = join(import.meta.dirname, '../../../src/cli/launch.js')
+  const script = 'import pty, sys; pty.spawn(sys.argv[1:])'
+  const running = run('python3', ['-c', script, process.execPath, launch, '--home', home, ...args])
+  running.child.stdin.write(`${answer}\n`)
+  return (await running).stdout
+}

@@ -1,0 +1,56 @@
+// The table of the ways in which content leaves for other people, and what is known not to be one.
+
+/** `kind` says how the other person gets it. `options` are those of the operation, and `flags` those of the command. */
+export const ways = [
+  { route: 'link', command: 'link', kind: 'browser', options: {}, flags: [] },
+  { route: 'link', command: 'link', kind: 'browser', options: { asItIsNow: true }, flags: ['--as-it-is-now'] },
+  { route: 'link', command: 'link', kind: 'browser', options: { web: true }, flags: ['--web'] },
+  { route: 'link', command: 'link', kind: 'ticket', options: { ticket: true }, flags: ['--ticket'] },
+  { route: 'send', command: 'send', kind: 'send', options: {}, flags: [] },
+  { route: 'send/to', command: 'send', kind: 'upload', options: {}, flags: ['--to'] },
+  { route: 'publish', command: 'publish', kind: 'public', options: {}, flags: [] },
+]
+
+/** The options and flags of those ways that do not change which content leaves. An upload link shows nothing. */
+export const neutral = {
+  options: ['cwd', 'expiresMs', 'password', 'name', 'upload', 'maxSize', 'dryRun', 'ifCid'],
+  flags: ['--expires', '--password', '--name', '--upload', '--max-size', '--listen', '--rendezvous', '--list', '--yes'],
+}
+
+/** The other routes and commands that take content or return an address, by the reason why they are no way out. */
+export const others = {
+  'reads for the caller, who owns this peer': {
+    routes: ['cat', 'get', 'ls', 'stat', 'find', 'export', 'dag/get', 'status', 'folder/places'],
+    commands: ['cat', 'get', 'ls', 'stat', 'find', 'export', 'dag get', 'status'],
+  },
+  'keeps content for this peer and its cluster': {
+    routes: [
+      'add',
+      'pin/add',
+      'pin/set',
+      'pin/rm',
+      'pin/restore',
+      'folder/share',
+      'folder/open',
+      'folder/set',
+      'setup/apply',
+    ],
+    commands: ['add', 'pin add', 'pin set', 'pin rm', 'pin restore', 'folder share', 'folder open'],
+  },
+  'writes to this machine, or names a path in a folder': {
+    routes: [
+      'folder/recover',
+      'folder/accept',
+      'folder/revert',
+      'kit/restore',
+      'disk/add',
+      'disk/remove',
+      'mount/add',
+      'mount/remove',
+      'follow/rm',
+    ],
+    commands: ['folder recover', 'folder accept', 'folder revert', 'folder mv', 'disk add', 'disk remove', 'follow rm'],
+  },
+  'publishes a CID, and no content': { routes: ['name/publish'], commands: ['name publish'] },
+  'lists or signs in': { routes: ['link/ls', 'publish/ls', 'ui'], commands: [] },
+}

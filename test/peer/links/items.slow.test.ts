@@ -1,0 +1,296 @@
+// A link belongs to one file or directory: it follows renames and saves, and never shows what takes the old name.
+// Whole peers in virtual time.
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+import { LinkReachability } from '../../../src/peer/links/reachability.ts'
+import { hourMs, householdOf, minuteMs } from '../idle/household.ts'
+
+const gone = 'PATH_NOT_FOUND'
+const bytesOf = (text) => Readable.from([Buffer.from(text)])
+
+/** The first machine has the links. `where` says on which machine the changes are made, and whether the first one runs. */
+async function started(t, { isPrivate = false, isLean = false, where = 'here' } = {}) {
+  t.mock.method(LinkReachability.prototype, 'base', async () => ({ url: '', opens: 'machine' }))
+  const house = await householdOf({ folders: 1, capacities: [1e9, 1e9], isPrivate })
+  t.after(() => house[Symbol.dispose]())
+  const [owner, other] = house
+  const { files } = (where.includes('there') ? other : owner).disks[0]
+  if (isLean) await house.call(owner.peer.folders.set('f0', { lean: true }))
+
+  const user = {
+    write: (path, text) => files.put(`/f0/${path}`, Buffer.from(text)),
+    rename(from, to) {
+      files.makeFoldersAbove(`/f0/${to}`)
+      files.rename(`/f0/${from}`, `/f0/${to}`)
+    },
+    remove: (path) => files.delete(`/f0/${path}`),
+    pause: (ms) => house.run(ms),
+  }
+
+  const change = async (changes) => {
+    const isOff = where.includes('off')
+    if (isOff) await house.call(house.cluster.stop(owner.sim))
+    await changes(user)
+    await house.run(20_000)
+    if (isOff) await house.cluster.startAll([owner.sim])
+    await house.run(isOff ? 40_000 : 0)
+  }
+
+  const link = async (ref, options) => {
+    const { url } = await house.call(owner.peer.links.create(`f0/${ref}`, options))
+    const stored = () => owner.peer.links.find(url.split('/').at(-1))
+    const read = async (below = '') => {
+      const cid = await owner.peer.links.shownBy(stored(), {})
+      return (await Array.fromAsync(owner.peer.cat(`${cid}${below}`), (piece) => Buffer.from(piece))).join('')
+    }
+    const upload = (name) => owner.peer.links.receive(stored(), { name, content: bytesOf(name) }, {})
+    const listed = async () => (await Array.fromAsync(owner.peer.links.list())).find((info) => info.url === url)
+
+    return {
+      read: (below) => house.call(read(below).catch(({ code }) => code)),
+      upload: (name) =>
+        house.call(
+          upload(name).then(
+            () => 'ok',
+            ({ code }) => code,
+          ),
+        ),
+      listed: () => house.call(listed()),
+    }
+  }
+
+  return { house, owner, user, files, change, link }
+}
+
+/** Each story has a directory of its own, with `in/scan` and `in/more`. It ends with what the links to both show. */
+const stories = {
+  'a renamed file': {
+    act: ({ rename, write }, at) => [rename(at('in/scan'), at('offer')), write(at('in/scan'), 'other')],
+    file: ['offer', 'first'],
+  },
+  'a file that is renamed, edited and renamed again': {
+    async act({ rename, write, pause }, at) {
+      rename(at('in/scan'), at('b'))
+      await pause(15_000)
+      write(at('b'), 'edited')
+      write(at('in/scan'), 'other')
+      await pause(15_000)
+      rename(at('b'), at('c'))
+    },
+    file: ['c', 'edited'],
+  },
+  'swapped files': {
+    act: ({ rename }, at) => [
+      rename(at('in/scan'), at('x')),
+      rename(at('in/more'), at('in/scan')),
+      rename(at('x'), at('in/more')),
+    ],
+    file: ['in/more', 'first'],
+  },
+  'a renamed directory': {
+    act: ({ rename, write }, at) => [rename(at('in'), at('sent')), write(at('in/scan'), 'other')],
+    file: ['sent/scan', 'first'],
+    directory: ['sent', 'first'],
+  },
+  'a renamed parent': {
+    act: ({ rename, write }, at) => [rename(at(), `${at()}-2`), write(at('in/scan'), 'other')],
+    suffix: '-2',
+    file: ['in/scan', 'first'],
+    directory: ['in', 'first'],
+  },
+  'a save through a temporary file': {
+    act: ({ rename, write }, at) => [write(at('in/new'), 'saved'), rename(at('in/new'), at('in/scan'))],
+    file: ['in/scan', 'saved'],
+  },
+  'a save that keeps a backup': {
+    async act({ rename, write, pause }, at) {
+      rename(at('in/scan'), at('in/scan~'))
+      await pause(4_000)
+      write(at('in/scan'), 'saved')
+    },
+    file: ['in/scan', 'saved'],
+  },
+  'a directory that is built again': {
+    async act({ remove, write, pause }, at) {
+      remove(at('in'))
+      await pause(15_000)
+      write(at('in/scan'), 'built')
+    },
+    file: ['in/scan', 'built'],
+    directory: ['in', 'built'],
+  },
+  'a directory that is replaced, with a backup': {
+    act: ({ rename, write }, at) => [
+      write(at('next/scan'), 'built'),
+      rename(at('in'), at('in.old')),
+      rename(at('next'), at('in')),
+    ],
+    file: ['in/scan', 'built'],
+    directory: ['in', 'built'],
+  },
+  'a move to a backup name': {
+    act: ({ rename }, at) => rename(at('in/scan'), at('in/scan.bak')),
+    file: ['in/scan', gone],
+  },
+  'a move into a trash': {
+    act: ({ rename, write }, at) => [rename(at('in'), at('.Trash/in')), write(at('in/scan'), 'other')],
+    file: ['in/scan', gone],
+    directory: ['in', gone],
+  },
+  'a move to an ignored path': {
+    act: ({ rename }, at) => rename(at('in/scan'), at('scan.key')),
+    file: ['in/scan', gone],
+  },
+  'a name that is used again long after a deletion': {
+    async act({ remove, write, pause }, at) {
+      remove(at('in'))
+      await pause(2 * minuteMs)
+      write(at('in/scan'), 'other')
+    },
+    // A single scan cannot tell this from a save.
+    needsScans: true,
+    file: ['in/scan', gone],
+    directory: ['in', gone],
+  },
+}
+
+const settings = [
+  { where: 'here' },
+  { where: 'here, while off' },
+  { where: 'there' },
+  { where: 'there, while off' },
+  { where: 'there', isPrivate: true },
+  { where: 'here', isLean: true },
+]
+
+for (const setting of settings)
+  test(`links stay with their items: ${JSON.stringify(setting)}`, async (t) => {
+    const { house, user, change, link } = await started(t, setting)
+    const told = Object.entries(stories).filter(([, story]) => !story.needsScans || setting.where !== 'here, while off')
+    const pathIn = (index) => (path) => (path ? `s${index}/${path}` : `s${index}`)
+
+    user.write('.potluckignore', '*.key\n')
+    for (const index of told.keys()) {
+      user.write(`s${index}/in/scan`, `first ${index}`)
+      user.write(`s${index}/in/more`, `more ${index}`)
+    }
+    await house.run(minuteMs)
+    const links = []
+    for (const index of told.keys())
+      links.push({ file: await link(`s${index}/in/scan`), directory: await link(`s${index}/in`) })
+
+    await change(async (user) => {
+      for (const [index, [, { act }]] of told.entries()) {
+        await act(user, pathIn(index))
+        await user.pause(3_000)
+      }
+    })
+
+    const actual = {}
+    const expected = {}
+    for (const [index, [name, story]] of told.entries()) {
+      for (const kind of ['file', 'directory'].filter((key) => story[key])) {
+        const [path, text] = story[kind]
+        const { read, listed } = links[index][kind]
+        const info = await listed()
+
+        const shown = await read(kind === 'file' ? '' : '/scan')
+        actual[`${name}: ${kind}`] = [info.ref, shown, info.gone === true]
+        const ref = `f0/s${index}${story.suffix ?? ''}/${path}`
+        expected[`${name}: ${kind}`] = [ref, text === 'first' ? `first ${index}` : text, text === gone]
+      }
+    }
+    assert.deepEqual(actual, expected)
+  })
+
+test('an item that was found missing returns only by a restore or from the trash', async (t) => {
+  const { house, owner, change, link } = await started(t)
+  const paths = ['taken', 'restored', 'trashed', 'tree/file']
+  await change(({ write }) => paths.map((path) => write(path, path)))
+  const [taken, restored, trashed, tree] = await Array.fromAsync(['taken', 'restored', 'trashed', 'tree'], (path) =>
+    link(path),
+  )
+  const readAll = () => Promise.all([taken.read(), restored.read(), trashed.read(), tree.read('/file')])
+  const beforeMs = owner.sim.run.clock.nowMs()
+
+  await change(({ remove, rename }) => [
+    remove('taken'),
+    remove('restored'),
+    remove('tree'),
+    rename('trashed', '.trash/x'),
+  ])
+  assert.deepEqual(await readAll(), [gone, gone, gone, gone])
+
+  for (const file of ['restored', 'tree']) await house.call(owner.peer.folders.restore('f0', beforeMs, { file }))
+  await change(({ write, rename }) => [write('taken', 'other'), rename('.trash/x', 'back')])
+  assert.deepEqual(await readAll(), [gone, 'restored', 'trashed', 'tree/file'])
+
+  await house.call(owner.peer.folders.purge('f0', 'taken'))
+  await house.run(hourMs)
+  assert.equal(await taken.read(), gone, 'without its history too')
+})
+
+test('without the history, an edited file keeps its link, and a renamed one does not pass it on', async (t) => {
+  const { house, owner, change, link } = await started(t)
+  await change(({ write }) => [write('edited', 'one'), write('renamed', 'two')])
+  const [edited, renamed] = [await link('edited'), await link('renamed')]
+
+  await change(({ write, rename }) => [write('edited', 'saved'), rename('renamed', 'b'), write('renamed', 'other')])
+  for (const path of ['edited', 'renamed']) await house.call(owner.peer.folders.purge('f0', path))
+  assert.deepEqual([await edited.read(), await renamed.read()], ['saved', gone])
+})
+
+test('links follow moves that no disk makes, also on a machine without the folder and once it is private', async (t) => {
+  const { house, owner, link } = await started(t)
+  const { folders } = house[1].peer
+  const step = async (promise) => [await house.call(promise), await house.run(20_000)]
+  await step(folders.put('f0', 'a/b/scan', bytesOf('first')))
+  const [file, directory] = [await link('a/b/scan'), await link('a/b')]
+  const readAll = () => Promise.all([file.read(), directory.read('/scan')])
+
+  await step(owner.peer.folders.close('f0'))
+  await step(folders.move('f0', 'a', 'c'))
+  await step(folders.put('f0', 'a/b/scan', bytesOf('other')))
+  assert.deepEqual(await readAll(), ['first', 'first'])
+
+  await step(owner.peer.folders.open('f0', '/f0'))
+  await step(owner.peer.folders.set('f0', { private: true, yes: true }))
+  await step(owner.peer.folders.move('f0', 'c/b', 'd'))
+  await step(owner.peer.folders.put('f0', 'd/scan', bytesOf('saved')))
+  await step(owner.peer.folders.put('f0', 'c/b/scan', bytesOf('other')))
+  assert.deepEqual(await readAll(), ['saved', 'saved'])
+})
+
+test('a link is revoked by the present path of its item', async (t) => {
+  const { house, owner, change, link } = await started(t)
+  await change(({ write }) => write('scan', 'first'))
+  const { listed } = await link('scan')
+
+  await change(({ rename }) => rename('scan', 'offer'))
+  assert.equal((await house.call(owner.peer.links.remove('f0/offer'))).urls.length, 1)
+  assert.equal(await listed(), undefined)
+})
+
+for (const setting of [{ where: 'here' }, { where: 'there, while off', isPrivate: true }])
+  test(`uploads follow their directory: ${JSON.stringify(setting)}`, async (t) => {
+    const { house, files, change, link } = await started(t, setting)
+    const names = ['renamed', 'parent/unmade', 'trashed', 'deleted']
+    await change(({ write }) => ['renamed', 'parent', 'trashed', 'deleted'].map((name) => write(`${name}/x`, name)))
+    const links = await Array.fromAsync(names, (name) => link(name, { upload: true }))
+
+    await change(({ rename, write, remove }) => {
+      for (const [from, to] of Object.entries({ renamed: 'new', parent: 'moved', trashed: '.Trash/trashed' })) {
+        rename(from, to)
+        write(`${from}/mine`, from.toUpperCase())
+      }
+      remove('deleted')
+    })
+    const results = await Array.fromAsync(links, ({ upload }) => upload('sent'))
+    await house.run(minuteMs)
+
+    assert.deepEqual(results, ['ok', 'ok', 'LINK_ENDED', 'ok'])
+    const arrived = [...files.nodes.keys()].filter((path) => path.endsWith('sent'))
+    assert.deepEqual(arrived.sort(), ['/f0/deleted/sent', '/f0/moved/unmade/sent', '/f0/new/sent'])
+    assert.deepEqual([(await links[0].listed()).ref, (await links[2].listed()).upload.closed], ['f0/new', true])
+  })
