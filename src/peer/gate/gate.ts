@@ -67,7 +67,7 @@ export interface Passage {
   select(options?: SelectOptions): Promise<Selected>
 }
 
-export class Gate {
+export class SharingGate {
   readonly #deps: GateDeps
   readonly #filter = new FolderFilter()
 

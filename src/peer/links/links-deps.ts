@@ -8,7 +8,7 @@ import type { Random } from '../../base/random.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
-import type { Gate } from '../gate/gate.ts'
+import type { SharingGate } from '../gate/gate.ts'
 import type { Online } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Issued, TicketTerms } from '../tickets/owner/issue.ts'
@@ -18,7 +18,7 @@ import type { ReceivingDeps } from './receiving.ts'
 export interface LinksDeps extends ReceivingDeps {
   log: Log
   store: Pick<Store, 'table' | 'pins'>
-  gate: Pick<Gate, 'admit' | 'read' | 'viewOf'>
+  gate: Pick<SharingGate, 'admit' | 'read' | 'viewOf'>
   operations: Operations
   needOnline: () => Online
   tickets: {

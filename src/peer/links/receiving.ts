@@ -23,7 +23,7 @@ import { fileTimeOf } from '../../folders/map/dates.ts'
 import { markOf, newMark } from '../../folders/map/item-marks.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
-import type { Admitted, Gate } from '../gate/gate.ts'
+import type { Admitted, SharingGate } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import { newPath, pathOf, writable } from '../operations/folders/files.ts'
 import { ListingCache } from '../operations/folders/listings.ts'
@@ -46,7 +46,7 @@ export const inboxLimits = {
 
 export interface ReceivingDeps {
   needFolders: () => AllFolders
-  gate: Pick<Gate, 'viewOf'>
+  gate: Pick<SharingGate, 'viewOf'>
   /** Throws UPLOADS_FULL. */
   requireRoom: (sizeBytes: number) => Promise<void>
   collectSoon: () => void
@@ -153,7 +153,7 @@ export class Receiving {
     })
   }
 
-  #viewOf(name: string, { state }: OpenFolder, signal: AbortSignal): ReturnType<Gate['viewOf']> {
+  #viewOf(name: string, { state }: OpenFolder, signal: AbortSignal): ReturnType<SharingGate['viewOf']> {
     const reader = { get: state.reader.get.bind(state.reader), fetchDag: state.fetchDag.bind(state) }
     return this.#deps.gate.viewOf(name, reader, { isAsItIsHere: true, signal })
   }

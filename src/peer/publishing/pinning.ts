@@ -8,7 +8,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { publicationTag } from '../../content/pins/pin.ts'
 import { type Block, impliedBytes, isPrivateBlock } from '../../core/block.ts'
 import type { BlockReader, BlockStore } from '../../core/ports.ts'
-import type { Gate } from '../gate/gate.ts'
+import type { SharingGate } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { defaultLabelOf, type PinningDeps, pinContent } from '../operations/pins.ts'
@@ -16,7 +16,7 @@ import { privateContent, publicLinks, storedContents } from './contents.ts'
 
 export interface PublicPinDeps {
   store: BlockStore
-  gate: Pick<Gate, 'admit' | 'read'>
+  gate: Pick<SharingGate, 'admit' | 'read'>
   pinning: () => PinningDeps
   needOnline: () => Online
 }

@@ -7,7 +7,7 @@ import { directoryBlock } from '../../../src/content/files/unixfs/unixfs.ts'
 import { Block } from '../../../src/core/block.ts'
 import { parseRef } from '../../../src/core/ref.ts'
 import { type GatewayDeps, openGateway } from '../../../src/interfaces/gateway/server.ts'
-import { Gate } from '../../../src/peer/gate/gate.ts'
+import { SharingGate } from '../../../src/peer/gate/gate.ts'
 import { Links } from '../../../src/peer/links/links.ts'
 import type { LinksDeps } from '../../../src/peer/links/links-deps.ts'
 import { Operations } from '../../../src/peer/operations/in-flight.ts'
@@ -84,7 +84,7 @@ export async function openLinks() {
   const deps = {
     log: silentLog,
     store,
-    gate: new Gate({ reading } as never),
+    gate: new SharingGate({ reading } as never),
     tickets: { sends: () => new Map() },
     operations: new Operations(),
     opening,

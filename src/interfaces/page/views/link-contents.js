@@ -1,4 +1,5 @@
-// What a new link includes, and what it leaves out.
+// What a new link includes, and what it leaves out. The peer reports that once, when it makes the link, so a listed
+// link does not have it.
 import { html } from 'htm/preact'
 import { counted, sizeText } from '../words.js'
 

@@ -1,6 +1,6 @@
 // Assembles the components of a peer that share with other people: links, tickets and published content.
 import type { Uploads } from '../../buckets/uploads.ts'
-import { Gate } from '../../gate/gate.ts'
+import { SharingGate } from '../../gate/gate.ts'
 import { Links } from '../../links/links.ts'
 import { type LinkReachability, linkReachabilityOf } from '../../links/reachability.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
@@ -30,7 +30,7 @@ export function assembleSharing(base: PeerBase, { reading, lifecycle, uploads }:
 
   const opening = linkReachabilityOf({ clock, random }, lifecycle)
 
-  const gate = new Gate({
+  const gate = new SharingGate({
     home,
     store,
     environment,
