@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
+import fc from 'fast-check'
 import { LinkReachability } from '../../../src/peer/links/reachability.ts'
 import { hourMs, householdOf, minuteMs } from '../idle/household.ts'
 
@@ -293,4 +294,44 @@ for (const setting of [{ where: 'here' }, { where: 'there, while off', isPrivate
     const arrived = [...files.nodes.keys()].filter((path) => path.endsWith('sent'))
     assert.deepEqual(arrived.sort(), ['/f0/deleted/sent', '/f0/moved/unmade/sent', '/f0/new/sent'])
     assert.deepEqual([(await links[0].listed()).ref, (await links[2].listed()).upload.closed], ['f0/new', true])
+  })
+
+const firstSeed = Number(process.env.POTLUCK_TEST_SEED ?? 1)
+
+for (const seed of [firstSeed, firstSeed + 1, firstSeed + 2])
+  test(`after random renames, edits and new files, each link shows its own file (seed ${seed})`, async (t) => {
+    const { house, files, user, link } = await started(t, { where: seed % 2 === 0 ? 'here' : 'there' })
+    const steps = fc.sample(fc.array(fc.nat(), { minLength: 4, maxLength: 4 }), { seed, numRuns: 60, unbiased: true })
+    const directories = ['p', 'q', 'r']
+    const paths = directories.flatMap((directory) => ['a', 'b', 'c'].map((name) => `${directory}/${name}`))
+    const exists = (path) => files.nodeAt(`/f0/${path}`) !== undefined
+    const textAt = (path) => (exists(path) ? String(Buffer.from(files.bytesAt(`/f0/${path}`))) : '')
+    const pick = (items, number) => items[number % items.length]
+
+    // A file's text begins with the path that it had first.
+    const linked = ['p/a', 'p/b', 'q/a']
+    for (const path of linked) user.write(path, `${path} 0`)
+    await house.run(minuteMs)
+    const links = await Array.fromAsync(linked, (path) => link(path))
+
+    for (const [index, [action, first, second, pause]] of steps.entries()) {
+      const candidates = action % 4 === 0 ? directories : paths
+      const taken = pick(candidates.filter(exists), first)
+      const free = pick(
+        candidates.filter((path) => !exists(path)),
+        second,
+      )
+
+      if (action % 4 < 2 && free) user.rename(taken, free)
+      if (action % 4 === 2) user.write(taken, `${textAt(taken).split(' ')[0]} edit ${index}`)
+      if (action % 4 === 3 && free && paths.filter(exists).length < 5) user.write(free, `other${index} 0`)
+      await house.run(pick([0, 0, 300, 2_000, 15_000], pause))
+      if (index % 15 !== 14) continue
+
+      await house.run(30_000)
+      for (const [at, { read, listed }] of links.entries()) {
+        const path = paths.find((candidate) => textAt(candidate).startsWith(linked[at]))
+        assert.deepEqual([(await listed()).ref, await read()], [`f0/${path}`, textAt(path)], `step ${index}`)
+      }
+    }
   })
