@@ -144,8 +144,13 @@ export class ObjectFolders implements AsyncDisposable {
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Fails the running commits and all later ones. A request's own signal cannot do that, since commits are shared. */
+  abortCommits(): void {
     this.#stop.abort(new Error('this peer is stopping'))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.abortCommits()
     for (const folder of this.#deps.folders.all()) await this.#committers.get(folder)?.idle()
   }
 

@@ -59,8 +59,8 @@ function sharedPortIn(addresses: readonly string[]): string | undefined {
   return undefined
 }
 
-/** The network's part of the time in which the whole peer must stop. */
-const stopTimeShare = 0.6
+/** The network's part of the time in which the whole peer must stop. Running requests get most of that time. */
+const stopTimeShare = 0.2
 
 // libp2p closes every connection and waits for the other side; those that take too long are aborted.
 export async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {

@@ -25,6 +25,8 @@ export class Lifetime {
     this.#scope.use(parts.monitor)
     this.#scope.use(parts.thumbnails)
     this.#scope.defer(() => parts.operations.stop())
+    // The operations wait for their commits, which without a majority would last until their deadline.
+    this.#scope.defer(() => parts.state.online()?.objects?.abortCommits())
     this.#scope.use(parts.devices)
     this.#scope.use(parts.mounts)
 
