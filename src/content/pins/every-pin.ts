@@ -1,44 +1,17 @@
-// Queries that must read every pin of the cluster: finding pins by label, and previewing what a membership change would
-// move. The records are read page by page, so few are in memory at a time.
+// Previews what a membership change would move, which needs every pin of the cluster. The records are read page by
+// page, so few are in memory at a time.
 
-import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { acceptPartial, type Concluded, Inconclusive, pagesBelow } from '../../core/inconclusive.ts'
+import { acceptPartial, pagesBelow } from '../../core/inconclusive.ts'
 import type { RingMember, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { viewOf } from '../placement/ring.ts'
 import { chooseHolders } from './choose.ts'
 import { walkOfPin } from './coordinator/situation.ts'
 import { walkOfGroup } from './groups/placement.ts'
-import { pinLimits } from './limits.ts'
 import type { Parts } from './parts.ts'
-import { copiesOf, groupPrefix, isTrash, isWanted, offloadersOf, type Pin, pinOf, pinPrefix, setOfKey } from './pin.ts'
+import { copiesOf, groupPrefix, isWanted, offloadersOf, type Pin, pinOf, pinPrefix, setOfKey } from './pin.ts'
 import type { Change, PinRecord, Preview } from './ports.ts'
-import { infoOf } from './status.ts'
-
-/** See `Pins.findByLabel`. Pins in the trash are returned only if no other pin has the label. */
-export async function pinsWithLabel(deps: Parts, label: string, options: Abortable): Promise<Concluded<PinInfo[]>> {
-  let kept: Pin[] = []
-  let removed: Pin[] = []
-  let gap: Error | undefined
-
-  for await (const page of pagesBelow(deps.records, pinPrefix, options)) {
-    if (page instanceof Inconclusive) gap = page.error
-
-    const pins = pinsIn(acceptPartial(page).entries)
-    const matching = pins.map(([, pin]) => pin).filter((pin) => pin.label?.name === label)
-    kept = newest([...kept, ...matching.filter(isWanted)])
-    removed = newest([...removed, ...matching.filter(isTrash)])
-  }
-
-  const pins = kept.length > 0 ? kept : removed
-  const found = pins.map((pin) => infoOf(deps, pin, undefined))
-  return gap ? new Inconclusive(found, gap) : found
-}
-
-function newest(pins: Pin[]): Pin[] {
-  return pins.toSorted((a, b) => b.label!.atMs - a.label!.atMs).slice(0, pinLimits.labelMatchesMax)
-}
 
 /**
  * See `Pins.preview`. Each target that is not a holder yet counts with a full copy. That is an upper bound, because

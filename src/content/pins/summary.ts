@@ -129,5 +129,15 @@ function factsOf(record: Pick<PinRecord, 'key' | 'siblings'>): RowFacts {
   return { shares, dueMs: canWait ? dueMsOf(pin) : atStartMs }
 }
 
-/** What the records component needs in order to summarize the records of pins. */
-export const pinFacts = { prefix: pinPrefix, of: factsOf }
+/** The number under which members index the pins with this label. It is part of the stored format. */
+export function fingerprintOfLabel(label: string): number {
+  return Buffer.from(digestOf(label)).readUInt32BE()
+}
+
+function fingerprintOf(key: string, value: Uint8Array): number | undefined {
+  const label = pinOf({ key, siblings: [{ value }] })?.label?.name
+  return label === undefined ? undefined : fingerprintOfLabel(label)
+}
+
+/** What the records component needs in order to summarize and index the records of pins. */
+export const pinFacts = { prefix: pinPrefix, of: factsOf, fingerprintOf }

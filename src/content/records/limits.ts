@@ -116,8 +116,6 @@ export const recordLimits = {
   rangesMax: 128,
   /** Entries of a listing in one answer. */
   listed: 1_000,
-  /** Names that one request adds to the index of their targets: about a tenth of a second's work. */
-  namesIndexed: 2_000,
   /** Concurrent read repairs. Further ones are skipped and left to anti-entropy. */
   repairsMax: 64,
   /** Attempts at a read or write that is interrupted because members join or leave. */

@@ -53,9 +53,9 @@ export async function listRecords(
   options: ListOptions,
   isHidden?: (key: string, set: SiblingSet) => boolean,
 ): Promise<Concluded<Listed>> {
-  const { after = '', limit = recordLimits.listed, target, signal } = options
+  const { after = '', limit = recordLimits.listed, target, label, signal } = options
   const most = Math.min(Math.max(1, limit), recordLimits.listed)
-  const request: Request = { type: 'list', prefix, after, limit: most, target }
+  const request: Request = { type: 'list', prefix, after, limit: most, target, label }
   const callOptions = options.isUrgent ? { signal, isUrgent: true, timeoutMs: recordTimes.settleMs } : { signal }
 
   const askForPage = async (peer: PeerId): Promise<Page> => {

@@ -134,12 +134,16 @@ const request = maps('request', 'type', {
   prepare: { key, ballot },
   /** Legacy compare-and-set: vote for this write. Like `prepare`, it gets `outbid` if a higher ballot was promised. */
   accept: { key, ballot, write },
-  /** With `target`, the receiver may omit the names that point at no content with that fingerprint. */
+  /**
+   * With `target`, the receiver may omit the names that point at no content with that fingerprint. With `label`, it may
+   * omit the pins whose label has another. They are separate because 0.6.0 answers `target` with names only.
+   */
   list: {
     prefix: partOfKey,
     after: partOfKey,
     limit: count('limit', recordLimits.listed),
     target: maybe(count('fingerprint')),
+    label: maybe(count('fingerprint')),
   },
   /** Return the earlier writes of a key that the receiver has kept. */
   past: { key },

@@ -19,7 +19,6 @@ import { RecordsError, shownKey } from './errors.ts'
 import { Hints } from './hints.ts'
 import { pastWrites } from './history.ts'
 import { recordLimits } from './limits.ts'
-import { NameTargets } from './name-targets.ts'
 import { deletionsOfOwned, type Rows, storeOperations, storesAsOwner, type Update } from './replica-writes.ts'
 import type { Rings } from './rings.ts'
 import { hintRow, indexEnd, indexRow, keyOfIndexRow, kinds, partsOfRow, rowOf, rowsOf } from './rows.ts'
@@ -57,7 +56,6 @@ interface ChangeOptions {
 
 export class Replica {
   readonly digests: PartitionDigests
-  readonly nameTargets = new NameTargets(this)
   readonly hints: Hints
   readonly #deps: ReplicaDeps
   readonly #turns = new TurnsByKey<string>()
@@ -336,7 +334,6 @@ export class Replica {
     })
 
     this.hints.note(key, missing)
-    this.nameTargets.replace(key, before, set)
     if (asOwner) this.#stoodInKeys.delete(key)
     else this.#stoodInKeys.add(key)
     if (isChanged) this.onChange(key, set, rows.owned ? before : undefined)

@@ -26,6 +26,7 @@ export const countRow = 'm/count'
 export const ringsRow = 'm/rings'
 export const lastMetRow = 'm/presence'
 export const completeRow = 'm/filled'
+export const sealRow = 'm/indexed'
 /** These are in the table that is cleared when the peer joins another cluster. */
 export const layoutRow = 'records/layout'
 export const coverageRow = 'records/coverage'
@@ -53,6 +54,9 @@ export function rowsOf(table: Table, kind: RowKind, partition?: number): Iterabl
 export const indexRow = (key: string) => `n/${key}`
 export const indexEnd = 'n0'
 export const keyOfIndexRow = (row: string) => row.slice(2)
+
+/** The index that lists records by a fingerprint of their value (indexed-table.ts). */
+export const fingerprintRow = (fingerprint: number, key: string): string => `x/${fingerprint.toString(16)}/${key}`
 
 /** The row that counts how often this peer has handed a partition to other owners (see dots.ts). */
 export const generationRow = (partition: number) => `g/${hex(partition)}`

@@ -2,6 +2,7 @@
 // checked the sender and its ring.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PartitionCoverage } from './coverage.ts'
+import type { IndexedTable } from './indexed-table.ts'
 import { recordLimits } from './limits.ts'
 import type { Answer, Carried, KeyHash, Request } from './messages.ts'
 import { type Readiness, requireComplete } from './readiness.ts'
@@ -11,6 +12,7 @@ import type { Rings } from './rings.ts'
 export interface ServeReadsDeps {
   rings: Rings
   replica: Replica
+  index: Pick<IndexedTable, 'isComplete' | 'find'>
   readiness: Readiness
   coverage: PartitionCoverage
   /** Functions to run before a listing, each with the prefix of the keys that it may write. */
@@ -45,20 +47,17 @@ function hidesForeignCopy(
 }
 
 export async function listHere(deps: ServeReadsDeps, request: Request & { type: 'list' }): Promise<Answer> {
-  const { replica, listingHooks } = deps
-  const { prefix, after, limit, target } = request
+  const { replica, index, listingHooks } = deps
+  const { prefix, after, limit, target, label } = request
   const hooks = [...listingHooks].filter(([, other]) => other.startsWith(prefix) || prefix.startsWith(other))
   if (hooks.length > 0) await Promise.allSettled(hooks.map(([prepare]) => prepare()))
 
-  const bytesOf = (key: string): Uint8Array | undefined => replica.bytesOf(key)
-  if (target === undefined) {
-    const cursor = after === '' ? undefined : after
-    return recordsPage(deps, replica.keys(prefix, cursor), bytesOf, limit)
-  }
+  const fingerprint = target ?? label
+  const usesIndex = fingerprint !== undefined && index.isComplete
+  const cursor = after === '' ? undefined : after
+  const keys = usesIndex ? index.find(fingerprint, { prefix, after }) : replica.keys(prefix, cursor)
 
-  const { keys, more } = replica.nameTargets.find(target, after)
-  const page = recordsPage(deps, keys, bytesOf, limit)
-  return { ...page, more: page.more || more }
+  return recordsPage(deps, keys, (key) => replica.bytesOf(key), limit)
 }
 
 /** As many records as one message carries; at least one, whatever its size. */

@@ -4,15 +4,18 @@
 import { sentenceOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
 import type { Scope } from '../../base/scope.ts'
+import { runWorkers } from '../../base/worker.ts'
 import { SummarizedTable } from '../../core/summary/summarized-table.ts'
 import { Audience } from './audience.ts'
 import { PartitionCoverage } from './coverage.ts'
-import { summaryRules } from './digests.ts'
+import { PartitionDigests, summaryRules } from './digests.ts'
 import { Dots } from './dots.ts'
 import { Followers } from './followers.ts'
 import { Formation } from './formation.ts'
 import { GroupCommitTable } from './group-commit.ts'
+import { IndexedTable } from './indexed-table.ts'
 import { Acceptor } from './legacy/acceptor.ts'
+import { nameFingerprints } from './name-targets.ts'
 import { Readiness } from './readiness.ts'
 import { Replica } from './replica.ts'
 import { Rings } from './rings.ts'
@@ -38,7 +41,8 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
   // The local records: their table, their owners (`rings`), the counter that numbers writes (`dots`), and the replica.
   const summaryOptions = { ...summaryRules(deps.facts), storedFrom: options.rowsInMemory }
   const summarized = await SummarizedTable.open(deps, summaryOptions)
-  const table = new GroupCommitTable(summarized)
+  const index = openIndex(opening, deps, summarized)
+  const table = new GroupCommitTable(index)
   const rings = await Rings.open({ membership, table, rules }, { copies })
   const dots = await Dots.open({ table, random, rules, clock })
   const warnOfUnsavedDots = (error: unknown): void =>
@@ -99,6 +103,7 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
     coverage,
     registers,
     summarized,
+    index,
     audience,
     listingHooks,
     rules,
@@ -109,6 +114,17 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
     silence,
     formation,
   }
+}
+
+function openIndex(opening: Scope, { facts, clock, log }: RecordsDeps, table: SummarizedTable): IndexedTable {
+  const digests = new PartitionDigests(table.tally)
+  const digest = (): Uint8Array => digests.over(digests.held())
+  const fingerprinters = facts ? [nameFingerprints, facts] : [nameFingerprints]
+  const index = new IndexedTable({ table, clock, fingerprinters, digest })
+
+  opening.defer(() => index.seal().catch(logged(log, 'seal the index of names and labels')))
+  if (!index.isComplete) runWorkers(opening, { clock, log }, [index])
+  return index
 }
 
 interface ListenedParts extends Required<Pick<RecordsDeps, 'rules' | 'log'>> {

@@ -18,14 +18,14 @@ import type { ActivityDeps } from '../../core/activities.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Broadcast, Calls, Membership, Signer, Table } from '../../core/ports.ts'
 import type { RowFacts } from '../../core/summary/summarized-table.ts'
+import type { Fingerprinter } from './indexed-table.ts'
 import type { Rules } from './rules.ts'
 
 /** Whether the author was allowed to make a write. `value` is undefined for a removal. */
 export type Permits = (write: { key: string; value: Uint8Array | undefined; author: PeerId; atMs: number }) => boolean
 
 /** What the records below a prefix add to the summary of the local replica. The replica keeps no history of them. */
-export interface RecordFacts {
-  prefix: string
+export interface RecordFacts extends Fingerprinter {
   of(record: { key: string; siblings: readonly { value: Uint8Array | undefined }[] }): RowFacts
 }
 
@@ -253,6 +253,8 @@ export interface ListOptions extends StaleOptions {
   limit?: number
   /** For a list of all names: members may omit those that point at no content with this fingerprint. */
   target?: number
+  /** For a list of all pins: members may omit those whose label does not have this fingerprint. */
+  label?: number
   /** Also report which members have sent each key. */
   withCopies?: boolean
   /** Do not queue behind other requests, and wait only briefly for each member. */

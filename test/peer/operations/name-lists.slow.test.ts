@@ -1,7 +1,6 @@
 // Paging through names, and finding those that point at a pin, on whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { recordLimits } from '../../../src/content/records/limits.ts'
 import { Replica } from '../../../src/content/records/replica.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
@@ -33,11 +32,7 @@ test('pages of names have every name once, and fail if members may hide some', a
   await assert.rejects(page({ limit: 1 }), { code: 'QUORUM_UNAVAILABLE' })
 })
 
-test('removing a pin finds its names without transferring the others', async (t) => {
-  const { namesIndexed } = recordLimits
-  Object.assign(recordLimits, { namesIndexed: 100 })
-  t.after(() => Object.assign(recordLimits, { namesIndexed }))
-
+test('removing a pin finds its names without transferring the others', async () => {
   using machines = await withNames(5, 400)
   const {
     call,
