@@ -49,6 +49,9 @@ export type IpnsInfo = TypeOf<typeof resolved>
 const published = object({
   ...ipnsFields,
   servers: count('DHT servers that accepted the record; if 0, it is published once a server is reachable'),
+  network: optional(
+    word(['private', 'open'], 'where the name can be resolved: only in this cluster, or in the open network'),
+  ),
 })
 
 /** How many members must answer a read (option `r`) or store a write (option `w`). */

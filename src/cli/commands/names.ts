@@ -192,7 +192,7 @@ function registerIpns(name: Parameters<Register>[0]): void {
   define(name, {
     name: 'publish',
     args: '<ref>',
-    summary: "IPNS: point this peer's public name at content",
+    summary: "IPNS: point this peer's name at content; a private cluster keeps it to its own machines",
     flags: [['--lifetime <time>', 'how long the record stays valid after this peer goes offline (default: 48h)']],
     examples: [
       'potluck name publish bafy…',
@@ -204,8 +204,12 @@ function registerIpns(name: Parameters<Register>[0]): void {
       const lifetimeMs = durationFlag(output, '--lifetime', lifetime)
 
       await using peer = await context.runningPeer()
-      const { servers, ...published } = await peer.names.publish(ref, { lifetimeMs, signal })
+      const { servers, network, ...published } = await peer.names.publish(ref, { lifetimeMs, signal })
       await output.result(published, published.name)
+      if (network === 'private')
+        output.say(
+          `only the machines of this private cluster can resolve the name; '${commands.publish('REF')}' serves content to the open network`,
+        )
       if (servers === 0)
         output.say('no other peer has the IPNS record yet; it is published as soon as a peer accepts it')
     },

@@ -24,6 +24,8 @@ import { type NameResolvers, publishable } from './refs.ts'
 export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   follow: OnlineLifecycle['follow']
   operations: Operations
+  /** True if the peer runs in the open network. */
+  isOpen: () => boolean
   /** Throws NO_PEER while the peer is offline. */
   needOnline: () => Pick<Components, 'names' | 'ipns' | 'members' | 'records' | 'roots'>
 }
@@ -34,7 +36,7 @@ export function peerNames(deps: NamesDeps): PeerNames {
   return { ...ipnsMethods(deps), ...clusterNameMethods(deps) }
 }
 
-function ipnsMethods({ operations, needOnline }: NamesDeps): Pick<PeerNames, IpnsMethod> {
+function ipnsMethods({ operations, needOnline, isOpen }: NamesDeps): Pick<PeerNames, IpnsMethod> {
   return {
     publish: (ref, { lifetimeMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -43,7 +45,7 @@ function ipnsMethods({ operations, needOnline }: NamesDeps): Pick<PeerNames, Ipn
         const value = await publishable(ref, resolversOf(components), members.self, { signal })
 
         const { record, servers } = await ipns.publish(value, { ...definedOnly({ lifetimeMs }), signal })
-        return { ...ipnsInfo(members.self, record), servers }
+        return { ...ipnsInfo(members.self, record), servers, network: isOpen() ? 'open' : 'private' }
       }),
 
     resolve: (name, options = {}) =>

@@ -55,6 +55,29 @@ test('a ticket from the dialog works until it is revoked in the list', { skip },
   await assert.rejects(get('again'), { code: 'LINK_ENDED' })
 })
 
+test('a new link says what it includes and leaves out, and the list has its present path', { skip }, async () => {
+  const { folders, links } = viewer.peer
+  await folders.create('site')
+  const files = { 'www/index.html': 'page', 'www/.env': 'TOKEN=1', 'www/id.key': 'key', '.potluckignore': '*.key' }
+  for (const [path, text] of Object.entries(files)) await folders.put('site', path, Readable.from([Buffer.from(text)]))
+  const { url } = await links.create('site/www')
+  await folders.move('site', 'www', 'public')
+
+  const { page } = await viewer.look()
+  await visit(page, /^site/)
+  await press(page, 'Link')
+  await press(page, 'Create the link')
+  await page.getByText('It includes hidden names: .potluckignore, public/.env').waitFor()
+  await page.getByText('Left out, because the folder ignores them: public/id.key').waitFor()
+  await checkLayout(page, 'contents')
+  await press(page, 'Revoke this link')
+
+  await visit(page, 'Links')
+  await page.getByRole('button', { name: /^www.*site\/public/ }).waitFor()
+  await checkLayout(page, 'renamed')
+  await links.remove(url)
+})
+
 test("an upload link's ticket comes with the command that sends", { skip }, async () => {
   const page = await openDialog('Ask for files', /^Ticket/)
   await press(page, 'Create the ticket')

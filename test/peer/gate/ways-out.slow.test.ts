@@ -253,6 +253,11 @@ test('the list has a running send, which its path ends', async () => {
   await end()
 })
 
+test('name publish says that only the cluster can resolve the name', async () => {
+  const { cid } = await owner.add(at('work/photos'))
+  assert.match((await runToEnd('name', 'publish', cid)).stderr, /only the machines of this private cluster/)
+})
+
 async function runToEnd(...args) {
   const child = program.spawn(['--home', home, ...args])
   const [stderr, [code]] = await Promise.all([

@@ -25,7 +25,8 @@ export function assembleContent({ ports, state, operations }: PeerBase): Content
 
   const reading = new Reading({ readable, operations, config, online })
   const routing = routingIndex({ operations, hubPort, clock }, needOnline)
-  const names = peerNames({ operations, follow, needOnline: () => needOnline().components, clock, log })
+  const isOpen = (): boolean => needOnline().host.secrets() === undefined
+  const names = peerNames({ operations, isOpen, follow, needOnline: () => needOnline().components, clock, log })
 
   const unpinned = new UnpinnedBlocks({ store, environment, operations, capacity: () => config().capacity })
   const replacements = new PinReplacements({ store, readable, needOnline, pinning, clock, log })
