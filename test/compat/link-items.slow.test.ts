@@ -53,6 +53,10 @@ test('links of 0.6.0 keep their items', { skip: await lacksRelease(release) }, a
   for (const path of ['renamed-later', 'tree/file', 'inbox/file', 'deleted']) write(path, `other ${path}`)
   await run('folder', 'scan', 'docs')
 
+  // Nobody has visited the links yet.
+  await peer.end('SIGTERM')
+  peer = await present.start(old.path('anna'), '--gateway', '127.0.0.1:0')
+
   const shown = {}
   for (const [file, path] of Object.entries(paths)) {
     const response = await fetch(peer.gateway + path)

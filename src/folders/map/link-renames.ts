@@ -61,6 +61,8 @@ interface Move {
   versions: readonly Version[]
   /** The entry that the rename has added at the new path. */
   renamed: Entry
+  /** The disk had a directory there that existed only through its contents. */
+  isImplied: boolean
 }
 
 /** Links the renames of one change, and collects the writes of other machines that they leave behind. */
@@ -78,7 +80,7 @@ class RenameLinker {
     const { dots } = parseTag(from.tag)
     const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
 
-    const move = { path, row, versions, renamed }
+    const move = { path, row, versions, renamed, isImplied: from.tag.startsWith('@') }
     return renamed.item.type === 'folder' ? this.#linkDirectory(move) : this.#linkVersions(move)
   }
 
@@ -86,17 +88,17 @@ class RenameLinker {
     const { path, row, versions, renamed } = move
 
     // The old path still has an entry. The directory has left only if this change has put another one there.
-    if (row.live.length > 0) return this.#isReplacedByDirectory(move) ? this.#linkVersions(move) : row
+    if (row.live.length > 0 && !this.#isReplacedByDirectory(move)) return row
 
-    const hasFilesLeftBehind = isShown(row)
+    const hasFilesLeftBehind = row.live.length === 0 && isShown(row)
     if (hasFilesLeftBehind) this.stranded.push({ path, by: renamed.dot, atMs: this.#linking.nowMs, base: undefined })
 
     return versions.length === 0 ? this.#linkImplied(move) : this.#linkVersions(move)
   }
 
-  #isReplacedByDirectory({ row, versions, renamed }: Move): boolean {
+  #isReplacedByDirectory({ row, versions, renamed, isImplied }: Move): boolean {
     const isNewDirectory = ({ dot, item }: Entry): boolean => item.type === 'folder' && this.#isOfChange(dot, renamed)
-    return versions.length > 0 && row.live.every(isNewDirectory)
+    return (versions.length > 0 || isImplied) && row.live.every(isNewDirectory)
   }
 
   /** A directory can exist through its contents alone, without an entry. This adds a version that carries its link. */

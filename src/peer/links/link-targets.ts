@@ -24,6 +24,13 @@ export interface StoredLinks {
 /** What a lookup finds out about a link. */
 export type Findings = Partial<Pick<Link, 'ref' | 'source' | 'item' | 'wasGone'>>
 
+interface RecentLookup {
+  /** An error if the item was missing. Finding that out takes a search, which visitors must not repeat at will. */
+  shown: CID | Error
+  untilMs: number
+  wasOpen: boolean
+}
+
 type TargetsDeps = Pick<LinksDeps, 'gate' | 'clock' | 'peer' | 'needFolders' | 'store'>
 
 export class LinkTargets {
@@ -31,7 +38,7 @@ export class LinkTargets {
   readonly #links: StoredLinks
   readonly #startedMs: number
   /** Recently resolved CIDs of links that follow a name or folder, by secret. */
-  readonly #recentLookups = new Lru<string, { cid: CID; untilMs: number; wasOpen: boolean }>(limits.linksMax)
+  readonly #recentLookups = new Lru<string, RecentLookup>(limits.linksMax)
 
   constructor(deps: TargetsDeps, links: StoredLinks) {
     this.#deps = deps
@@ -48,12 +55,26 @@ export class LinkTargets {
     const cached = this.#recentLookups.get(link.secret)
     // A folder that has closed since the last lookup may have been removed.
     const isFresh = cached && cached.untilMs > nowMs && (!cached.wasOpen || this.isFolderOpen(link))
-    if (isFresh) return cached.cid
 
-    const cid = await this.lookUp(link, options).catch((error: unknown) => this.#lastShownOrThrow(link, error, options))
+    const shown = isFresh ? cached.shown : await this.#lookUpAndRemember(link, nowMs, options)
+    if (shown instanceof Error) throw shown
+    return shown
+  }
 
-    this.#recentLookups.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs, wasOpen: this.isFolderOpen(link) })
-    return cid
+  async #lookUpAndRemember(link: Link, nowMs: number, options: Abortable): Promise<CID | Error> {
+    const shown = await this.lookUp(link, options)
+      .catch((error: unknown) => this.#lastShownOrThrow(link, error, options))
+      .catch((error: unknown) => {
+        if (error instanceof Error && codeOf(error) === 'PATH_NOT_FOUND') return error
+        throw error
+      })
+
+    this.#recentLookups.set(link.secret, {
+      shown,
+      untilMs: nowMs + linkTimes.freshMs,
+      wasOpen: this.isFolderOpen(link),
+    })
+    return shown
   }
 
   /** Resolves a link that follows its REF, and stores where its item is now. */

@@ -263,6 +263,16 @@ test('links follow moves that no disk makes, also on a machine without the folde
   assert.deepEqual(await readAll(), ['saved', 'saved'])
 })
 
+test('a directory that exists only through its files keeps its link when a disk renames and replaces it', async (t) => {
+  const { house, owner, change, link } = await started(t)
+  await house.call(owner.peer.folders.put('f0', 'put/scan', bytesOf('first')))
+  await house.run(minuteMs)
+  const { read, listed } = await link('put')
+
+  await change(({ rename, write }) => [rename('put', 'sent'), write('put/scan', 'other')])
+  assert.deepEqual([await read('/scan'), (await listed()).ref], ['first', 'f0/sent'])
+})
+
 test('a link is revoked by the present path of its item', async (t) => {
   const { house, owner, change, link } = await started(t)
   await change(({ write }) => write('scan', 'first'))

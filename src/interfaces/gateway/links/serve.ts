@@ -162,7 +162,7 @@ const failures = {
   missing: {
     status: 404,
     title: 'There is nothing here any more',
-    text: 'The shared file or folder was deleted or renamed.',
+    text: 'The shared file or folder was deleted or moved away.',
   },
   unavailable: {
     status: 503,
