@@ -3,7 +3,7 @@
 //
 // A "local file" stays on this machine. `before` is the tag of the folder's version that a change replaces, or null if
 // the folder has nothing at that path.
-import { isDiscarded } from '../../folders/map/discarded-paths.ts'
+import { isDiscarded, isIntoTrash } from '../../folders/map/discarded-paths.ts'
 import type { Content, Inode, Place } from './inode.ts'
 import { parentOf } from './paths.ts'
 import type { Attributes, Change, Stored } from './protocol.ts'
@@ -137,10 +137,11 @@ function hasLeftWithParent({ path, origin }: BatchEntry, { byPath, targets }: Re
 function takesHistory({ path, before, now, origin, stored }: BatchEntry, renames: Renames): boolean {
   if (now?.type === 'folder') return true
 
-  // If the old path has been filled again, as by an editor that keeps a backup, the history stays there.
+  // If the old path has been filled again by an editor that keeps a backup, the history stays there. Under any other
+  // name the file has left, and what has its path now must not inherit its links.
   const source = renames.byPath.get(origin!.path)!
   const isRefilled = source.now !== undefined && !hasLeftWithParent(source, renames)
-  if (isRefilled) return false
+  if (isRefilled) return isIntoTrash(source.path, path) || !isDiscarded(source.path, path)
 
   const movesWithDirectory = renames.targets.get(parentOf(source.path)) === parentOf(path)
   if (movesWithDirectory) return true
