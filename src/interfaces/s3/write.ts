@@ -1,6 +1,7 @@
 // PutObject and CopyObject. Content is stored and verified first, and becomes the object in one commit afterwards.
 
 import { sameBytes } from '../../base/bytes.ts'
+import { codeOf } from '../../base/errors.ts'
 import { sha256 } from '../../core/block.ts'
 import type { Ingested } from '../../peer/buckets/folders.ts'
 import type { Annotations, Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
@@ -149,7 +150,19 @@ async function storeObject(
 
   const callId = callIdOf(call, call.request.key)
   const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined, callId }
-  const object = await commitObject(call, bucket, content, { attributes, annotations })
+  const commit = (stored: Attributes): Promise<ObjectInfo> =>
+    commitObject(call, bucket, content, { attributes: stored, annotations, callId })
+
+  const object = await commit(attributes).catch(async (error: unknown) => {
+    // An append-only key may repeat a write whose attributes are all equal. The call ID that a conditional write has
+    // stored among them must not make a difference.
+    const mayDifferInCallId = codeOf(error) === 'ROLE_REFUSED' && call.grant.isAppendOnly && !callId
+    const current = mayDifferInCallId ? await bucket.head(call.request.key) : undefined
+    const storedId = current && 'cid' in current ? attributesOf(current).callId : undefined
+    if (!storedId) throw error
+
+    return await commit({ ...attributes, callId: storedId })
+  })
   return { object, attributes }
 }
 
@@ -158,15 +171,16 @@ export async function commitObject(
   { request, clock }: S3Call,
   bucket: Bucket,
   content: Ingested,
-  { attributes, annotations }: { attributes: Attributes; annotations: Annotations },
+  given: { attributes: Attributes; annotations: Annotations; callId?: Uint8Array | undefined },
 ): Promise<ObjectInfo> {
+  const { attributes, annotations } = given
   const check = writeCheck(request.headers)
   const mtimeMs = mtimeOf(attributes.headers) ?? clock.nowMs()
   const object = { content, mtimeMs, extension: encodeAttributes(attributes), annotations }
 
   // An upload is completed only once, so its ID serves as the call's.
   const uploadId = attributes.multipart?.uploadId
-  const callId = uploadId ? sha256(Buffer.from(uploadId)) : attributes.callId
+  const callId = uploadId ? sha256(Buffer.from(uploadId)) : given.callId
 
   return (await bucket.write({ key: request.key, object, callId, ...(check && { check }) })) as ObjectInfo
 }

@@ -119,3 +119,13 @@ for (const bucket of ['plain', 'versioned']) {
     })
   })
 }
+
+test('an append-only key may write the same object again after a conditional write, but not meet its condition', async () => {
+  const key = await machines[0].peer.keys.create('appender', { appendOnly: true })
+  const appender = new Client({ ...first.endpoint, id: key.id, secret: key.secret })
+  await appender.send('PUT', '/plain/appended', 'mine', newCall(ifAbsent))
+
+  assert.equal(await appender.outcome('PUT', '/plain/appended', 'mine', newCall()), '200')
+  assert.equal(await appender.outcome('PUT', '/plain/appended', 'mine', ifAbsent), '412 PreconditionFailed')
+  assert.equal(await appender.outcome('PUT', '/plain/appended', 'other', newCall()), '403 AccessDenied')
+})
