@@ -1,4 +1,5 @@
 // Operations on public content: fixed DAGs that the cluster pins, and that members serve to the open network.
+import { unconfirmed } from './confirmation.ts'
 import { byRefOrPath, contents, cwd } from './contents.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { flag, list, object, optional, type TypeOf, text } from './schema.ts'
@@ -39,7 +40,7 @@ export const publishingOperations = {
     summary: 'Stop serving published content; it stays pinned',
     allows: 'manage',
     positional: positional<[cid: string]>({ cid: text() }),
-    result: object({ cid: text(), note: optional(text('the members that may still serve it')) }),
+    result: object({ cid: text(), note: optional(text('the members that may still serve it')), unconfirmed }),
   }),
 }
 

@@ -15,6 +15,7 @@ import { parseCid } from '../../core/cid.ts'
 import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { Calls } from '../../core/ports.ts'
 import { may } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
@@ -35,7 +36,7 @@ import {
   reports,
   servingOf,
   stateOf,
-  unconfirmedNote,
+  unconfirmedOf,
 } from './reports.ts'
 import { hasPublicCopies, PublicServer } from './server.ts'
 
@@ -107,9 +108,9 @@ export class Publishing {
         throw new NodeError('REF_NOT_FOUND', `${cid} is not published; ${advice}`)
       }
 
-      await records.remove(key, { context, signal })
-      const answers = await this.#settle(cid, ['serving', 'fetching'], signal)
-      return { cid: cid.toString(), ...unconfirmedNote(answers) }
+      const silent = await records.withdraw(key, context, { signal })
+      const answers = await this.#settle(cid, ['serving', 'fetching'], signal, silent)
+      return { cid: cid.toString(), ...unconfirmedOf(answers) }
     })
 
   async *#list(signal: AbortSignal): AsyncGenerator<Published> {
@@ -126,17 +127,18 @@ export class Publishing {
     requireConclusive(listing)
   }
 
-  /** Asks the members until none is in one of `transientStates`, or the time is up. */
+  /** Asks the members until none is in one of `transientStates`, or the time is up. Skips the `silent` ones. */
   async #settle(
     cid: CID,
     transientStates: ReturnType<typeof stateOf>['kind'][],
     signal: AbortSignal,
+    silent: readonly PeerId[] = [],
   ): Promise<Answer[]> {
     const { clock } = this.#deps
     const untilMs = clock.monotonicMs() + settleMs
 
     for (let round = 0; ; round++) {
-      const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0 }, signal)
+      const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0 }, signal, silent)
       const isSettled = !answers.some((answer) => transientStates.includes(stateOf(answer).kind))
       if (clock.monotonicMs() >= untilMs || isSettled) return answers
 
@@ -144,14 +146,14 @@ export class Publishing {
     }
   }
 
-  async #askAll(question: Question, signal: AbortSignal): Promise<Answer[]> {
+  async #askAll(question: Question, signal: AbortSignal, silent: readonly PeerId[] = []): Promise<Answer[]> {
     const online = this.#deps.needOnline()
     const { membership } = online.components.circles.readable
     const calls = await this.#openCalls(online)
 
     const ask = async ({ peer, liveness }: Member): Promise<Answer['report']> => {
       if (peer === membership.self) return await this.#answer(question)
-      if (liveness === 'dead') return { kind: 'silent' }
+      if (liveness === 'dead' || silent.includes(peer)) return { kind: 'silent' }
 
       try {
         return reports.decode(await calls.call(peer, questions.encode(question), { signal }))

@@ -88,10 +88,14 @@ function obstacleOf(answer: Answer, at: number): string | undefined {
 }
 
 /** After `unpublish`: names the members that have not confirmed it. */
-export function unconfirmedNote(answers: readonly Answer[]): { note?: string } {
-  const unconfirmed = answers.filter((answer) => ['serving', 'silent'].includes(stateOf(answer).kind))
-  const names = unconfirmed.map(({ name }) => name)
-  if (names.length === 0) return {}
+export function unconfirmedOf(answers: readonly Answer[]): { unconfirmed: PeerId[]; note?: string } {
+  const mayServe = answers.filter((answer) => ['serving', 'silent'].includes(stateOf(answer).kind))
+  const unconfirmed = mayServe.map(({ peer }) => peer)
+  if (unconfirmed.length === 0) return { unconfirmed }
 
-  return { note: `not confirmed by ${names.join(', ')}; a member with public.listen serves it until it learns of this` }
+  const names = mayServe.map(({ name }) => name).join(', ')
+  return {
+    unconfirmed,
+    note: `not confirmed by ${names}; a member with public.listen serves it until it learns of this`,
+  }
 }

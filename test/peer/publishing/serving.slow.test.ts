@@ -67,7 +67,7 @@ test('a published pin neither expires nor can be removed, and unpublishing keeps
     assert.equal((await anna.peer.status(cid)).expires, undefined)
     await assert.rejects(edge.peer.pinRemove(cid, { force: true }), refusal('STILL_NAMED', /unpublish/))
 
-    assert.deepEqual(await anna.peer.unpublish(cid), { cid })
+    assert.deepEqual(await anna.peer.unpublish(cid), { cid, unconfirmed: [] })
     assert.equal(await stranger.ask(cid), 0)
   }
 
