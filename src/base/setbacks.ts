@@ -22,8 +22,9 @@ export interface Setback {
 }
 
 export interface DatedSetback extends Setback {
-  /** The monotonic time of the first report. */
+  /** The monotonic times of the first and the latest report. */
   sinceMs: number
+  latestMs: number
 }
 
 export class Setbacks {
@@ -43,7 +44,11 @@ export class Setbacks {
 
     const nowMs = this.#clock.monotonicMs()
     const beginnings = new Map(before.map((setback) => [keyOf(setback), setback.sinceMs]))
-    const dated = setbacks.map((setback) => ({ ...setback, sinceMs: beginnings.get(keyOf(setback)) ?? nowMs }))
+    const dated = setbacks.map((setback) => ({
+      ...setback,
+      sinceMs: beginnings.get(keyOf(setback)) ?? nowMs,
+      latestMs: nowMs,
+    }))
     if (dated.length > 0) this.#byJob.set(job, dated)
     else this.#byJob.delete(job)
 

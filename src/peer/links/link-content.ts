@@ -1,9 +1,12 @@
 // Fetches the content that a link shows, and keeps it on this machine under a root of its own. Garbage collection then
 // leaves it alone, and the link works while other machines are offline.
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { Contents } from '../../api/contents.ts'
 import type { LongOptions } from '../../api/operation.ts'
-import { loggedUnlessAborted } from '../../base/failures.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { isLocalFailure, loggedUnlessAborted } from '../../base/failures.ts'
+import type { Setback } from '../../base/setbacks.ts'
 import type { Admitted } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Link } from './link-table.ts'
@@ -27,6 +30,8 @@ export class LinkContent {
   readonly #deps: ContentDeps
   readonly #links: StoredLinks
   readonly #targets: LinkTargets
+  /** By secret, the links whose last update failed. */
+  readonly #setbacks = new Map<string, Setback>()
 
   constructor(deps: ContentDeps, links: StoredLinks, targets: LinkTargets) {
     this.#deps = deps
@@ -47,7 +52,25 @@ export class LinkContent {
       await this.#targets.storeFindings(link, { wasGone: true })
     }
 
-    await fetching.catch(noteIfGone).catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
+    try {
+      await fetching.catch(noteIfGone)
+      this.#setbacks.delete(link.secret)
+    } catch (error) {
+      loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal)(error)
+      this.#setbacks.set(link.secret, setbackOf(link, error))
+    }
+  }
+
+  hasFailed({ secret }: Pick<Link, 'secret'>): boolean {
+    return this.#setbacks.has(secret)
+  }
+
+  /** The failed updates of the links that still work. */
+  setbacks(): Setback[] {
+    for (const secret of this.#setbacks.keys()) {
+      if (!this.#links.find(secret)) this.#setbacks.delete(secret)
+    }
+    return [...this.#setbacks.values()]
   }
 
   /**
@@ -104,5 +127,15 @@ export class LinkContent {
 
       return link
     })
+  }
+}
+
+function setbackOf({ ref, madeMs }: Link, error: unknown): Setback {
+  return {
+    subject: `link ${madeMs} ${ref}`,
+    what: `the link to ${ref} is not updated: ${sentenceOf(error)}`,
+    mend: `it is tried again automatically; '${commands.linkLs()}' lists the links`,
+    summary: 'the content of a link is not updated',
+    cause: isLocalFailure(error) ? 'local' : 'network',
   }
 }

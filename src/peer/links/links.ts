@@ -12,6 +12,7 @@ import type { LinkInfo } from '../../api/links.ts'
 import type { PeerLinks } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
+import type { Setback } from '../../base/setbacks.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasTicket } from '../../core/input/pasted-message.ts'
 import type { Reason } from '../../core/roots.ts'
@@ -242,6 +243,10 @@ export class Links extends WakeableWorker implements PeerLinks {
   }
 
   /** Deletes expired links, and fetches the current content of links that follow a name or folder. */
+  setbacks(): Setback[] {
+    return this.#content.setbacks()
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
 
@@ -296,6 +301,8 @@ export class Links extends WakeableWorker implements PeerLinks {
     }
 
     this.#visits.abortAll(link.secret)
+    // Its setback is withdrawn after the next step.
+    if (this.#content.hasFailed(link)) this.wake()
   }
 
   #active(): Link[] {

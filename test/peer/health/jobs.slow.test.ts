@@ -1,6 +1,7 @@
 // Background jobs of real peers reach the status and the metrics, and the other members.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
 import { metricsOf, metricsText } from '../../../src/interfaces/http/metrics.ts'
@@ -25,7 +26,7 @@ test('a public host whose port is taken is a problem on every member, until the 
   await eventually('it has ended', async () => (await jobProblems(laptop)).length === 0)
 })
 
-test('a follow whose owner is offline is a note, and no problem', async () => {
+test('a follow whose owner is offline is a note, and one with a damaged state is a problem', async () => {
   await using machines = new Cluster()
   const owner = await machines.start('owner')
   const guest = await machines.start('guest')
@@ -36,4 +37,27 @@ test('a follow whose owner is offline is a note, and no problem', async () => {
   await owner.stop()
   await eventually('the status says so', async () => /album is not updated/.test((await guest.peer.status()).notices))
   assert.deepEqual(await jobProblems(guest), [])
+
+  await guest.stop()
+  for (const entry of readdirSync(guest.at('home/follows'), { recursive: true, withFileTypes: true }))
+    if (entry.isFile()) writeFileSync(`${entry.parentPath}/${entry.name}`, 'damaged')
+  await guest.start()
+  assert.match((await jobProblems(guest))[0].message, /stored state cannot be read/)
+})
+
+test('a link whose content cannot be updated is a problem until it is removed', async () => {
+  await using machines = new Cluster()
+  const owner = await machines.start('owner')
+  await owner.peer.names.set('site', (await owner.peer.addAll([{ path: 'one', content: '1' }])).cid)
+  const { ticket } = await owner.peer.links.create('site', { ticket: true })
+
+  await owner.peer.names.set('site', (await owner.peer.dag.put({ neither: 'file nor directory' })).cid)
+  await owner.stop()
+  await owner.start()
+  await eventually('it is a problem', async () =>
+    /link to site is not updated/.test((await jobProblems(owner))[0]?.message),
+  )
+
+  await owner.peer.links.remove(ticket)
+  await eventually('it has ended', async () => (await jobProblems(owner)).length === 0)
 })

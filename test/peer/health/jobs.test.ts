@@ -84,7 +84,7 @@ test('a failure of the network counts only while all members are online', async 
   await job.clock.advance(60_000)
   assert.deepEqual(job.problems(), [])
 
-  await job.clock.advance(problemLimits.jobMs)
+  await job.clock.advance(problemLimits.jobMs + 60_000)
   assert.deepEqual(job.problems({ connectedSinceMs: undefined }), [])
   assert.deepEqual(job.problems({ connectedSinceMs: job.clock.monotonicMs() - 1_000 }), [])
 

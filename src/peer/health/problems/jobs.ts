@@ -32,8 +32,8 @@ export function jobProblems(evidence: JobEvidence, { self, settings, others }: C
 
 /** The setbacks that are no problem yet, except those that an absent member may explain. */
 export function jobNotices(evidence: JobEvidence, settings: AbsenceSettings): Problem[] {
-  const isConnected = evidence.connectedSinceMs !== undefined
-  const unexplained = evidence.setbacks.filter(({ cause }) => cause !== 'network' || isConnected)
+  const { setbacks, connectedSinceMs = Number.POSITIVE_INFINITY } = evidence
+  const unexplained = setbacks.filter(({ cause, latestMs }) => cause !== 'network' || latestMs >= connectedSinceMs)
   const waiting = unexplained.filter((setback) => !isDue(setback, evidence, settings))
   return waiting.map((setback) => problemOf(setback, undefined))
 }
@@ -48,7 +48,7 @@ function problemOf({ subject, what, mend, summary }: DatedSetback, peer: PeerId 
 }
 
 function isDue(
-  { subject, cause, sinceMs }: DatedSetback,
+  { subject, cause, sinceMs, latestMs }: DatedSetback,
   { nowMs, connectedSinceMs, listed }: JobEvidence,
   settings: AbsenceSettings,
 ): boolean {
@@ -57,9 +57,10 @@ function isDue(
   if (cause === 'hub') return nowMs - sinceMs >= settings['alerts.after']
   if (cause === 'stranger') return nowMs - sinceMs >= settings['repair.sleep']
 
-  // Absences have problems of their own, so only the time without any counts.
+  // Absences have problems of their own, so only the time without any counts. The job must have tried again
+  // after that time, since some retry only rarely.
   if (connectedSinceMs === undefined) return false
-  return nowMs - Math.max(sinceMs, connectedSinceMs) >= soon(problemLimits.jobMs, settings)
+  return latestMs - Math.max(sinceMs, connectedSinceMs) >= soon(problemLimits.jobMs, settings)
 }
 
 function isExplained({ failure }: DatedSetback, problems: readonly Problem[]): boolean {

@@ -7,8 +7,7 @@ import type { FollowInfo } from '../../../api/tickets.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { loggedUnlessAborted } from '../../../base/failures.ts'
-import type { Log } from '../../../base/log.ts'
+import { type CountingLog, loggedUnlessAborted } from '../../../base/failures.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import { timeOf } from '../../../core/units.ts'
@@ -17,7 +16,7 @@ import type { Followed } from './followed.ts'
 
 export interface FollowerDeps {
   clock: Clock
-  log: Log
+  log: CountingLog
   /** A time that certainly lies at least `periodMs` in the past, whatever the wall clock says. */
   expiredBeforeMs: (periodMs: number) => number
 }

@@ -6,6 +6,7 @@ import * as commands from '../../../advice/commands.ts'
 import type { Got } from '../../../api/content.ts'
 import type { FollowInfo } from '../../../api/tickets.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import type { Setback } from '../../../base/setbacks.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
 import { describe, futurePath, readFolder } from '../../../content/files/system/disk.ts'
 import { isWithin } from '../../../content/files/write/names.ts'
@@ -142,16 +143,23 @@ export class Follows implements AsyncDisposable {
 
   /** A damaged row is reported and skipped, so that it cannot keep the peer from starting. */
   async #rows(): Promise<FollowRow[]> {
-    if (!(await describe(this.directory))) return []
+    const { log } = this.#deps
+    const entries = (await describe(this.directory)) ? (await readFolder(this.directory)).entries : []
 
     const rows: FollowRow[] = []
-    for (const { name } of (await readFolder(this.directory)).entries) {
+    const setbacks: Setback[] = []
+    for (const { name } of entries) {
       const directory = join(this.directory, name)
-      const row = await new Followed(this.#deps, directory)
-        .row()
-        .catch((error: unknown) => this.#deps.log.warn(`${directory}: ${sentenceOf(error)}`))
-      if (row) rows.push(row)
+      try {
+        const row = await new Followed(this.#deps, directory).row()
+        if (row) rows.push(row)
+      } catch (error) {
+        log.warn(`${directory}: ${sentenceOf(error)}`)
+        setbacks.push(damageIn(directory, error))
+      }
     }
+
+    log.setbacks?.report(this, setbacks)
     return rows
   }
 
@@ -171,5 +179,17 @@ export class Follows implements AsyncDisposable {
     const running = this.#running.get(path)
     this.#running.delete(path)
     await running?.loop.stop()
+  }
+}
+
+function damageIn(directory: string, error: unknown): Setback {
+  const summary = 'a followed directory is not updated, because its stored state cannot be read'
+
+  return {
+    subject: `follow ${directory}`,
+    what: `${summary}: ${sentenceOf(error)}`,
+    mend: `delete ${directory}, and follow the ticket again; '${commands.followLs()}' then ends this report`,
+    summary,
+    cause: 'local',
   }
 }
