@@ -64,7 +64,7 @@ function scenarioText(machine, zone, report) {
 /** @param {RiskReport} report */
 const scopeNote = ({ sampled }) => html`
   <p class="hint quiet">
-    A copy counts if it is on another machine that is online, and proves it during the check.
+    A copy counts if it is on another machine that is online, and proves it during the check.${' '}
     ${sampled && `This check sampled ${counted(sampled.blocks, 'block')} from ${counted(sampled.copies, 'copy', 'copies')}.`}${' '}
     The files of lean and partial folders never count. Ignored files, files outside your folders, and the trash are not checked.
   </p>
