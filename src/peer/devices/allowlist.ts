@@ -71,6 +71,6 @@ export function shownStatus(status: FolderInfo): FolderInfo {
   }
 }
 
-function shownCopies({ state, wanted, copies, copiesWithAway, groups }: Replication): Replication {
-  return { state, wanted, copies, copiesWithAway, groups, holders: [] }
+function shownCopies({ state, wanted, copies, copiesWithAway, uncounted, groups }: Replication): Replication {
+  return { state, wanted, copies, copiesWithAway, ...(uncounted && { uncounted }), groups, holders: [] }
 }
