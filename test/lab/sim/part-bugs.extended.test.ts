@@ -9,10 +9,10 @@ import { assertFound } from './seeds.ts'
 const recordSeeds = {
   'ack-before-fsync': 14,
   'wall-clock-wins': 1,
-  'no-overlap': 10,
+  'no-overlap': 44,
   'dots-per-key': 57,
   'two-proofs': 34,
-  'minority-votes': 1,
+  'minority-votes': 2,
   'local-context': 2,
 }
 

@@ -53,7 +53,7 @@ const caught: Record<Flaw, RegExp> = {
 
 for (const [flaw, checker] of Object.entries(caught)) {
   test(`a toy that ${flaw} is caught, and the report describes the violation`, async () => {
-    const result = await runRecords(startToy(flaw as Flaw), { ...options, seed: 2 })
+    const result = await runRecords(startToy(flaw as Flaw), { ...options, seed: 3 })
     assert.ok(result.findings.some((finding) => checker.test(finding.checker)))
     const story = recordsStoryOf(result).join('\n')
     assert.match(story, /all temporary faults end/)

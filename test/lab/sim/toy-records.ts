@@ -60,8 +60,8 @@ class Toy implements Program {
     return { values, context: values }
   }
 
-  async write(key: string, { value, context, strict }: ClientWrite): Promise<Written> {
-    if (strict) throw new Error('the toy has no quorums')
+  async write(key: string, { value, context, strict, isQuorum }: ClientWrite): Promise<Written> {
+    if (strict || isQuorum) throw new Error('the toy has no quorums')
     const replaces = context === 'unread' ? this.#held(key).values : ((context as string[] | undefined) ?? [])
     const write = value ?? `removal of ${replaces.join(' ')}`
     const entry: Entry = { key, write, removes: value === undefined, replaces }
