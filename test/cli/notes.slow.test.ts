@@ -18,7 +18,9 @@ test('commands report overruled options and similar zones, also without a runnin
   assert.match((await second.run('pin', 'add', cid, '--copies', '2')).stderr, /keeps 3 copies instead of 2/)
   assert.match((await first.run('config', 'copies', '4')).stderr, /existing pins keep/)
   assert.match((await first.run('pin', 'rm', cid)).stderr, /also needs stays stored/)
-  assert.match((await first.run('add', import.meta.filename, '--no-pin', '--name', 'x')).stderr, /does not keep/)
+  const unpinned = await first.run('add', import.meta.filename, '--no-pin', '--name', 'x')
+  assert.match(unpinned.stderr, /does not keep/)
+  assert.doesNotMatch(unpinned.stderr, /warning/)
 
   await second.end('SIGTERM')
   assert.doesNotMatch((await second.run('config', 'zone', 'Дача')).stderr, /warning/)

@@ -84,7 +84,7 @@ const addPaths: Action = async (context, paths, given) => {
   for await (const { path, added, follows } of addEach(paths, add, { signal, onProgress: output.progress })) {
     const previousValue = name === undefined ? null : await valueIfKnown(peer, name, signal)
     const named = name === undefined ? undefined : await peer.names.set(name, added.cid, { signal })
-    if (named?.note) output.say(`warning: ${named.note}`)
+    if (pin && named?.note) output.say(`warning: ${named.note}`)
     misnamedCount += added.misnamed
 
     // Scripts match piped CIDs to paths by position, so print a bare CID only while no earlier path has failed.
