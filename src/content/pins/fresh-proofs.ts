@@ -2,20 +2,21 @@
 // its last audit may be hours old, and a disk may have failed since. A *part* is a group or an ungrouped pin.
 //
 // Every part is audited with at least one random block. If there are few parts, each gets more, so small content is
-// proven completely. Those further blocks are only taken from this machine's store, since checking one takes its bytes.
+// proven completely. Checking an answer takes the block's bytes, so for further blocks that this machine lacks, the
+// holder only has to read them. That finds a failed disk without a download of the content.
 
 import { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
-import { missingBlock } from '../../base/failures.ts'
-import { eachOf } from '../../base/parallel.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
+import { chunksOf, eachOf } from '../../base/parallel.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Context } from './context.ts'
 import { readManifest } from './groups/manifest.ts'
-import { pinLimits } from './limits.ts'
+import { pinLimits, pinTimes } from './limits.ts'
 import type { Pin } from './pin.ts'
 import { askForProof, pickOf, randomSamples, type Sample, type Verdict } from './proof.ts'
-import { localBatches } from './sampling.ts'
+import { linkedCids, localBatches, removeRandom } from './sampling.ts'
 
 export interface ProofRequest {
   pin: Pin
@@ -61,10 +62,18 @@ export class FreshProofs {
   async #audit(deps: Context, audit: Audit): Promise<Verdict> {
     this.sampled.copies++
 
+    const asked = new Set<string>()
     for await (const samples of samplesFor(deps, audit)) {
+      for (const { cid } of samples) asked.add(keyOfBlock(cid))
       this.sampled.blocks += samples.length
       const verdict = await askForProof(deps, audit.peer, samples, audit.signal)
       if (verdict !== 'proven') return verdict
+    }
+
+    for (const samples of chunksOf(await remoteSamples(deps, audit, asked), pinLimits.audited)) {
+      this.sampled.blocks += samples.length
+      const verdict = await askForProof(deps, audit.peer, samples, audit.signal)
+      if (verdict === 'failed' || verdict === 'silent') return verdict
     }
     return 'proven'
   }
@@ -99,4 +108,35 @@ async function* samplesFor(deps: Context, { pin, peer, blocksEach, signal }: Aud
     leftCount -= samples.length
     if (leftCount === 0) return
   }
+}
+
+/** Random blocks that were not `asked` for yet, without their bytes, as many as the part's share still allows. */
+async function remoteSamples(deps: Context, audit: Audit, asked: ReadonlySet<string>): Promise<Sample[]> {
+  const { clock, log, random } = deps
+  const { pin, blocksEach, signal } = audit
+  if (asked.size >= blocksEach) return []
+
+  const list = (signal: AbortSignal): Promise<CID[]> => listBlocks(deps, { ...audit, signal })
+  const listed = await withDeadline(clock, pinTimes.auditBlockMs, `listing ${pin.cid}`, list, { signal }).catch(
+    loggedUnlessAborted(log, 'list the blocks for an audit', signal),
+  )
+
+  const candidates = (listed ?? []).filter((cid) => !asked.has(keyOfBlock(cid)))
+  const length = Math.min(candidates.length, blocksEach - asked.size)
+  return Array.from({ length }, () => ({ cid: removeRandom(candidates, random) }))
+}
+
+/** The blocks that a group's manifest lists, or that some inner blocks of a DAG link to. Fetches those if need be. */
+async function listBlocks(deps: Context, { pin, peer, blocksEach, signal }: Audit): Promise<CID[]> {
+  const root = CID.parse(pin.cid)
+  const holder = deps.membership.member(peer)
+  await using session = deps.fetcher.session(root, undefined, { hints: holder ? [holder] : [], signal })
+
+  if (pin.group) {
+    const { live } = await readManifest(session, root, { signal })
+    return live.map(({ cid }) => cid)
+  }
+
+  const readsMax = Math.ceil(blocksEach / pinLimits.freshProofBlocksPerRead)
+  return await linkedCids(deps, { root, readsMax }, (cid) => session.get(cid, { signal }))
 }

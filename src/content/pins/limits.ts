@@ -37,6 +37,8 @@ export const pinLimits = {
   audited: 16,
   /** Blocks that `risk` spreads over the pins or groups that it audits together: seconds of reading. Each gets one. */
   freshProofBlocks: 512,
+  /** To find the CIDs of that sample, one inner block may be fetched for this many of them. */
+  freshProofBlocksPerRead: 16,
   /** On its way down to a random block, an audit always follows this many links, if it can. No file is that deep. */
   descentDepth: 16,
   /**

@@ -45,6 +45,28 @@ export async function randomDescent(
   return pathSample === block ? [block] : [block, pathSample]
 }
 
+/** Reads up to `readsMax` blocks from the root down, in random order, and returns their links. Reads no raw block. */
+export async function linkedCids(
+  { linksOf, random }: Pick<Context, 'linksOf' | 'random'>,
+  { root, readsMax }: { root: CID; readsMax: number },
+  read: (cid: CID) => Promise<Block>,
+): Promise<CID[]> {
+  const found = new Map<string, CID>()
+  const unread = root.code === codecs.raw ? [] : [root]
+
+  for (let reads = 0; reads < readsMax && unread.length > 0; reads++) {
+    const block = await read(removeRandom(unread, random))
+
+    for (const link of linksIn(block, linksOf)) {
+      if (found.has(link.toString())) continue
+      found.set(link.toString(), link)
+      if (link.code !== codecs.raw) unread.push(link)
+    }
+  }
+
+  return [...found.values()]
+}
+
 /** A block that cannot be decoded is treated as having no links. */
 function linksIn(block: Block, linksOf: LinksOf): CID[] {
   try {
@@ -93,7 +115,7 @@ export async function* localBatches(
 }
 
 /** Removes a random item from a list that is not empty. The last item takes its place. */
-function removeRandom<T>(items: T[], random: Random): T {
+export function removeRandom<T>(items: T[], random: Random): T {
   const at = Math.floor(random.unit() * items.length)
   const item = items[at]!
   items[at] = items.at(-1)!

@@ -82,3 +82,19 @@ test('a question about another machine audits the survivor', async () => {
   loseBlock(survivor)
   assert.equal(atRisk(await asker.peer.overview.risk('m0'), 'pins').length, 1)
 })
+
+test('a machine without a copy finds one lost block among many', async () => {
+  await using machines = await clusterOf([{ copies: 2 }, { copies: 2 }, { copies: 2, capacity: 0 }])
+  const [doomed, survivor, asker] = machines
+  for (let file = 0; file < 60; file++) doomed.write(`site/notes/${file}.txt`, bytesOf(100, file + 1))
+  doomed.write('site/media/film.mov', bytesOf(12 * MiB, 99))
+  await doomed.peer.add(doomed.at('site'), { wait: 2 })
+  const risk = () => asker.peer.overview.risk('m0')
+
+  await eventually('it is proven', async () => atRisk(await risk(), 'pins').length === 0)
+  assert.ok((await risk()).sampled.blocks >= 72)
+
+  loseBlock(survivor)
+  assert.equal(atRisk(await risk(), 'pins').length, 1)
+  assert.deepEqual(asker.blockFiles(), [])
+})
