@@ -175,7 +175,8 @@ function failureReply(error: unknown, isBrowser: boolean): Reply {
   const code = codeOf(error)
   if (code === 'LINK_ENDED') return endedReply(isBrowser)
 
-  const isMissing = code === 'PATH_NOT_FOUND' || code === 'REF_NOT_FOUND'
+  // NOT_FILE is for a symbolic link, and NOT_DIRECTORY for a path below a file. Trying again helps with neither.
+  const isMissing = ['PATH_NOT_FOUND', 'REF_NOT_FOUND', 'NOT_FILE', 'NOT_DIRECTORY'].includes(code ?? '')
   const { status, title, text } = isMissing ? failures.missing : failures.unavailable
   if (!isBrowser) return plain(status, `${title}: ${text}`)
   return page(status, cardPage({ sign: 'ended', title, text }))
