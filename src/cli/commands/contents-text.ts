@@ -7,8 +7,10 @@ import { oneLine } from '../output.ts'
 /** The paths of one kind that a message names, unless all are needed. */
 const shownPathsMax = 10
 
-/** The working directory, if the argument exists there. The peer then decides whether it is a path or a REF. */
+/** The working directory, if the argument may be a path in it. The peer then decides whether it is a path or a REF. */
 export function cwdFor(argument: string): { cwd?: string } {
+  if (/^\.\.?[\\/]/.test(argument)) return { cwd: process.cwd() }
+
   try {
     lstatSync(argument)
     return { cwd: process.cwd() }

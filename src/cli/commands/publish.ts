@@ -6,7 +6,7 @@ import { counted } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { askLine } from '../ask.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
-import type { Output } from '../output.ts'
+import { type Output, oneLine } from '../output.ts'
 import { cwdFor, hiddenLines, leftOutLines, sizeLine } from './contents-text.ts'
 
 export const registerPublish: Register = (parent) => {
@@ -57,7 +57,7 @@ async function publish(on: OnPeer, ref: string, { isConfirmed }: { isConfirmed: 
 
   const mustAsk = !isConfirmed && process.stdin.isTTY && process.stderr.isTTY
   const listed = mustAsk ? await peer.publish(ref, { ...options, dryRun: true }) : undefined
-  if (listed) await confirm(on, listed)
+  if (listed) await confirm(on, ref, listed)
 
   const published = await peer.publish(ref, { ...options, ...(listed && { ifCid: listed.cid }) })
   const { cid, addresses, note } = published
@@ -72,8 +72,8 @@ async function publish(on: OnPeer, ref: string, { isConfirmed }: { isConfirmed: 
 }
 
 /** Throws CONFIRMATION_NEEDED. */
-async function confirm({ output, signal }: OnPeer, listed: Published): Promise<void> {
-  output.warn(`'${listed.ref}' would be served to everybody`)
+async function confirm({ output, signal }: OnPeer, given: string, listed: Published): Promise<void> {
+  output.warn(`'${oneLine(given)}' would be served to everybody`)
   sayContents(output, listed)
 
   const answer = await askLine('This cannot be undone. Publish it? [y/N] ', signal)

@@ -42,8 +42,10 @@ export const registerSend: Register = (parent) => {
       'potluck send party/ --to potluckticket1-…',
     ],
     action(context, [path = ''], flags) {
+      if (path === '') throw new NodeError('REQUEST_INVALID', 'the path to send is empty')
+
       const run = flags.to === undefined ? send : upload
-      return run(context, path && resolve(path), flags)
+      return run(context, resolve(path), flags)
     },
   })
 

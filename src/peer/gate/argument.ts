@@ -8,6 +8,7 @@ import { resolvePath } from '../../content/files/read/resolve.ts'
 import { describe, realPath } from '../../content/files/system/disk.ts'
 import { isWithin } from '../../content/files/write/names.ts'
 import type { Store } from '../../content/store/open.ts'
+import { CoreError } from '../../core/block.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { typedIdOf } from '../../folders/registry/namesakes.ts'
 import { NodeError } from '../home/errors.ts'
@@ -44,7 +45,7 @@ const contentPath = /^\/ip[fn]s\//
 /** Marks an argument as a REF, whatever the working directory has. */
 const refPrefix = 'ref:'
 
-/** Throws REQUEST_INVALID for an ambiguous argument, and what `outgoingAt` throws. */
+/** Throws REQUEST_INVALID for an ambiguous argument, the error of `missingPath`, and what `outgoingAt` throws. */
 export async function meaningOf(deps: ArgumentDeps, given: string, options: ArgumentOptions): Promise<Meaning> {
   const { cwd } = options
   if (cwd !== undefined && !isAbsolute(cwd)) throw new NodeError('REQUEST_INVALID', 'cwd must be an absolute path')
@@ -52,16 +53,29 @@ export async function meaningOf(deps: ArgumentDeps, given: string, options: Argu
   if (given.startsWith(refPrefix)) return { kind: 'ref', ref: given.slice(refPrefix.length) }
 
   const asRef: Meaning = { kind: 'ref', ref: given }
-  const mayBePath = given !== '' && (cwd !== undefined || isAbsolute(given)) && !contentPath.test(given)
+  const isPathText = given !== '' && !given.includes('\0')
+  const mayBePath = isPathText && (cwd !== undefined || isAbsolute(given)) && !contentPath.test(given)
   if (!mayBePath) return asRef
 
   const local = await localMeaningOf(deps, resolve(cwd ?? sep, given))
+  if (spelledAsPath.test(given) || isAbsolute(given)) {
+    if (!local) throw missingPath(given, options)
+    return local
+  }
   if (!local) return asRef
-  if (spelledAsPath.test(given) || isAbsolute(given)) return local
 
   // The usual case: a folder's name, typed in the directory above the folder.
   const isSameRef = local.kind === 'ref' && local.ref === given.replace(/\/+$/, '').normalize('NFC')
   return isSameRef ? local : await chooseMeaning(deps, given, local, options)
+}
+
+/** Such a path is never tried as a REF, where `./photos` would be the folder, name or pin `photos`. */
+function missingPath(given: string, { commandFor }: ArgumentOptions): Error {
+  const other = commandFor(`${refPrefix}NAME`)
+  const message = `there is no file or directory '${given}'; for a folder, name or pin, use '${other}'`
+
+  // Scripts get the code that the same text has as a REF.
+  return given.startsWith('./') ? new NodeError('REF_NOT_FOUND', message) : new CoreError('REF_INVALID', message)
 }
 
 /** Undefined if the path does not exist. */

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
+import { diskError } from '../../content/files/errors.ts'
 import { type Entry, listDirectory } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { describe, readFolder } from '../../content/files/system/disk.ts'
@@ -11,7 +12,7 @@ import type { Outgoing } from './outgoing.ts'
 
 type Stored = Pick<Entry, 'cid' | 'type' | 'sizeBytes'>
 
-/** The local path may also have hidden files that the stored content lacks, since `add` leaves those out. */
+/** The local path may also have hidden and special files that the stored content lacks, since `add` leaves those out. */
 export function isSameContent(
   reader: BlockReader,
   root: Stored,
@@ -26,12 +27,17 @@ export function isSameContent(
     if (type !== 'file' || !stats.isFile() || stats.size !== sizeBytes) return false
 
     const storedDigest = await digestOf(readFile(reader, cid, { signal }))
-    return storedDigest === (await digestOf(createReadStream(path, { signal })))
+    const localDigest = await digestOf(createReadStream(path, { signal })).catch((error: unknown) => {
+      signal?.throwIfAborted()
+      throw diskError(error, 'read', path)
+    })
+    return storedDigest === localDigest
   }
 
   const hasSameEntries = async (cid: Stored['cid'], directory: string): Promise<boolean> => {
     const { entries } = await readFolder(directory)
-    const local = entries.filter((entry) => !outgoing.isLeftOut(join(directory, entry.name), entry.isDirectory()))
+    const storable = entries.filter((entry) => entry.isFile() || entry.isDirectory() || entry.isSymbolicLink())
+    const local = storable.filter((entry) => !outgoing.isLeftOut(join(directory, entry.name), entry.isDirectory()))
     const unmatched = new Set(local.map(({ name }) => name))
 
     for await (const entry of listDirectory(reader, cid, { signal })) {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
@@ -92,6 +92,7 @@ const things = [
   { what: 'a followed directory', argument: at('received'), passes: always },
   { what: "a directory that has a folder's name", argument: 'photos/', passes: (way) => !takesRefs(way) },
   { what: 'that directory, spelled as a path', argument: './photos', passes: always },
+  { what: "a missing path that has a folder's name", argument: './club', passes: never },
 ]
 
 /** Each makes the call, and returns its first result. `end` stops a `send`. */
@@ -137,7 +138,11 @@ async function received(call, way, argument) {
   const uploadLink = way.kind === 'upload' ? await owner.links.create(inbox, { upload: true, ticket: true }) : undefined
 
   const { result, end } = await call(way, argument, uploadLink?.ticket).catch((error) => {
-    assert.match(error.code, /^(REQUEST_INVALID|SPECIAL_FILE|PATH_NOT_FOUND|NOT_FOUND_PATH)$/, error.message)
+    assert.match(
+      error.code,
+      /^(REQUEST_INVALID|SPECIAL_FILE|PATH_NOT_FOUND|NOT_FOUND_PATH|REF_NOT_FOUND)$/,
+      error.message,
+    )
     return {}
   })
   if (!result) return undefined
@@ -191,12 +196,42 @@ test('a refusal shows how to spell each meaning, and equal content is not refuse
   assert.match((await runToEnd('link', 'ref:photos/')).stderr, /shows 'photos\/' as it is at any time/)
 
   write({ 'work/notes/a.txt': 'one', 'work/notes/.hidden': 'not added' })
+  execFileSync('mkfifo', [at('work/notes/pipe')])
   const { cid } = await owner.add(at('work/notes'), { profile: 'unixfs-v0-2015' })
   const cwd = process.cwd()
   assert.equal((await owner.publish('notes', { cwd })).cid, cid)
 
   write({ 'work/notes/a.txt': 'two' })
   await assert.rejects(owner.publish('notes', { cwd }), /with other content/)
+})
+
+test('an unreadable file in a namesake is named', { skip: process.getuid?.() === 0 }, async () => {
+  write({ 'work/drafts/a.txt': 'one' })
+  await owner.add(at('work/drafts'))
+  chmodSync(at('work/drafts/a.txt'), 0)
+
+  await assert.rejects(owner.links.create('drafts', { cwd: process.cwd() }), { code: 'PERMISSION', message: /a\.txt/ })
+})
+
+test('an empty path is refused in plain words', async () => {
+  const { code, stderr } = await runToEnd('send', '')
+  assert.equal(code, 2)
+  assert.match(stderr, /the path to send is empty/)
+})
+
+test('a missing path is called that, with the code that it has as a REF', async () => {
+  const codes = { './club': 'REF_NOT_FOUND', '../club': 'REF_INVALID', [at('club')]: 'REF_INVALID' }
+  for (const [path, code] of Object.entries(codes))
+    await assert.rejects(owner.publish(path, { cwd: process.cwd() }), { code, message: /no file or directory/ })
+
+  await assert.rejects(overHttp.publish(at('a\0b')), { code: 'REF_INVALID' })
+})
+
+test('a visitor is not told to retry a symbolic link, or a path below a file', async () => {
+  const { url } = await owner.links.create(at('pointing'))
+
+  for (const path of ['key', 'key/below', 'open.txt/below'])
+    assert.equal((await fetch(`${url}/${path}`)).status, 404, path)
 })
 
 test('a path in a folder is not taken for a longer name', async () => {
@@ -239,6 +274,7 @@ test('publish names hidden files, and publishes only what a terminal has confirm
   await inTerminal('y', 'publish', 'club/site')
   assert.equal(await isPublished(), true)
 
+  assert.match(await inTerminal('n', 'publish', './photos'), /'\.\/photos' would be served/)
   assert.doesNotMatch(await inTerminal('n', 'publish', 'club/site', '--yes'), /Publish it\?/)
   assert.match((await runToEnd('--quiet', 'publish', 'club/site')).stderr, /1 hidden name: \.env/)
 })
