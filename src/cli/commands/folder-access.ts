@@ -40,7 +40,7 @@ export const registerFolderAccess: Register = (folder) => {
       const access = flags.readOnly ? 'read' : 'read and write'
       await output.result(granted, `${granted.peerId} can ${access} ${granted.name}`)
       output.say(`on that machine: ${commands.folderOpen(granted.name)}`)
-      if (flags.readOnly) sayUnconfirmed(output, granted, 'accept changes from that machine')
+      if (flags.readOnly) sayUnconfirmed(output, granted, 'go by the previous access')
     }),
   })
 
@@ -59,7 +59,7 @@ export const registerFolderAccess: Register = (folder) => {
         )
       if (!revoked.readers.some(({ recoveryKey }) => recoveryKey))
         output.say(`on a machine that can read the folder, ${keyAdvice(revoked.name)}`)
-      sayUnconfirmed(output, revoked, 'share changes with that machine')
+      sayUnconfirmed(output, revoked, 'go by the previous access')
     }),
   })
 

@@ -142,7 +142,10 @@ async function grantToReaders(deps: ConversionDeps, target: PrivateFolder, signa
   const privateDeps = deps.private.deps
   for (const peer of futureReaders(deps)) {
     const isListed = privateDeps.ledger.state.folders.get(target.id)?.readers.has(peer)
-    if (!isListed) await setAccess(privateDeps, target, { peer, level: 'write', signal })
+    if (isListed) continue
+
+    await setAccess(privateDeps, target, { peer, level: 'write', signal })
+    await privateDeps.ledger.links?.push()
   }
 }
 

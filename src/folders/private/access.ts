@@ -1,6 +1,6 @@
 // Grants and revokes access to a private folder, and adds recovery keys. Each change is recorded as a statement in the
 // ledger (the signed history of readers and keys); then the folder's keys are distributed or rotated to match.
-// The statement is sent to the other machines (`ledger.links.push`) only after that, as the last step.
+// The statement is sent to the other machines only after that, as the last step.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
@@ -38,7 +38,10 @@ export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, fol
   }))
 }
 
-/** Sets a machine's access to a folder. Returns false if it had this access already. Throws ROLE_REFUSED. */
+/**
+ * Sets a machine's access to a folder. Returns false if it had this access already. The caller must then send the change
+ * to the other machines. Throws ROLE_REFUSED.
+ */
 export async function setAccess(
   { ledger, keys }: AccessDeps,
   folder: PrivateFolder,
@@ -63,7 +66,6 @@ export async function setAccess(
     // Asking for the current key creates a new one if a reader has been revoked.
     await keys.current(id)
   }
-  await ledger.links?.push()
   return true
 }
 
