@@ -43,7 +43,7 @@ export interface ArgumentOptions extends Abortable {
 const spelledAsPath = /^(\.{1,2}([\\/]|$)|[\\/])/
 const contentPath = /^\/ip[fn]s\//
 /** Marks an argument as a REF, whatever the working directory has. */
-const refPrefix = 'ref:'
+export const refPrefix = 'ref:'
 
 /** Throws REQUEST_INVALID for an ambiguous argument, the error of `missingPath`, and what `outgoingAt` throws. */
 export async function meaningOf(deps: ArgumentDeps, given: string, options: ArgumentOptions): Promise<Meaning> {

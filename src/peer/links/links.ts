@@ -17,6 +17,7 @@ import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasTicket } from '../../core/input/pasted-message.ts'
 import type { Reason } from '../../core/roots.ts'
 import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
+import { refPrefix } from '../gate/argument.ts'
 import type { Admitted } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import { linkTimes } from './limits.ts'
@@ -155,9 +156,10 @@ export class Links extends WakeableWorker implements PeerLinks {
     }
   }
 
-  remove: PeerLinks['remove'] = (link, options = {}) =>
+  remove: PeerLinks['remove'] = (given, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { tickets, opening } = this.#deps
+      const link = given.startsWith(refPrefix) ? given.slice(refPrefix.length) : given
       const ticket = hasTicket(link) ? decodeGuestTicket(link) : undefined
 
       // `link` is a ticket, a URL that has the secret as one of its segments, or the REF of one or more links.

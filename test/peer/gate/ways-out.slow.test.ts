@@ -194,6 +194,7 @@ test('a refusal shows how to spell each meaning, and equal content is not refuse
   assert.equal(code, 2)
   assert.match(stderr, /'potluck link \.\/photos\/'.*'potluck link ref:photos\/'/)
   assert.match((await runToEnd('link', 'ref:photos/')).stderr, /shows 'photos\/' as it is at any time/)
+  assert.equal((await owner.links.remove('ref:photos/')).urls.length, 1)
 
   write({ 'work/notes/a.txt': 'one', 'work/notes/.hidden': 'not added' })
   execFileSync('mkfifo', [at('work/notes/pipe')])
