@@ -4,6 +4,7 @@ import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { shellWord } from '../../base/shell-word.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { describe, realPath } from '../../content/files/system/disk.ts'
 import { isWithin } from '../../content/files/write/names.ts'
@@ -35,8 +36,6 @@ export interface ArgumentDeps {
 
 export interface ArgumentOptions extends Abortable {
   cwd?: string | undefined
-  /** The command line that gives the same way out another argument. */
-  commandFor: (argument: string) => string
 }
 
 /** Text that the user has spelled as a path: `/a`, `./a`, `../a`, `.` or `..`. */
@@ -59,7 +58,7 @@ export async function meaningOf(deps: ArgumentDeps, given: string, options: Argu
 
   const local = await localMeaningOf(deps, resolve(cwd ?? sep, given))
   if (spelledAsPath.test(given) || isAbsolute(given)) {
-    if (!local) throw missingPath(given, options)
+    if (!local) throw missingPath(given)
     return local
   }
   if (!local) return asRef
@@ -70,9 +69,8 @@ export async function meaningOf(deps: ArgumentDeps, given: string, options: Argu
 }
 
 /** Such a path is never tried as a REF, where `./photos` would be the folder, name or pin `photos`. */
-function missingPath(given: string, { commandFor }: ArgumentOptions): Error {
-  const other = commandFor(`${refPrefix}NAME`)
-  const message = `there is no file or directory '${given}'; for a folder, name or pin, use '${other}'`
+function missingPath(given: string): Error {
+  const message = `there is no file or directory '${given}'; for a folder, name or pin, write ${refPrefix}NAME`
 
   // Scripts get the code that the same text has as a REF.
   return given.startsWith('./') ? new NodeError('REF_NOT_FOUND', message) : new CoreError('REF_INVALID', message)
@@ -119,7 +117,7 @@ async function chooseMeaning(
   { reading }: ArgumentDeps,
   given: string,
   local: Meaning,
-  { commandFor, signal }: ArgumentOptions,
+  { signal }: ArgumentOptions,
 ): Promise<Meaning> {
   const noting = notingFolder()
   const { restrict } = noting
@@ -136,10 +134,13 @@ async function chooseMeaning(
     // Another folder that has the same files now may get others later, which a link would show.
     if (isSame) return folder === undefined && local.kind === 'files' ? { kind: 'ref', ref: given } : local
 
+    // Show only the arguments. A whole command would lack the user's flags, such as a password.
+    const asPath = shellWord(`./${given}`)
+    const asRef = shellWord(refPrefix + given)
     const other = folder === undefined ? 'a CID, name or pin' : `in the shared folder '${folder}'`
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${given}' is a path in this directory, and is also ${other}, with other content. For the path, use '${commandFor(`./${given}`)}'; for the other, use '${commandFor(refPrefix + given)}'`,
+      `'${given}' is a path in this directory, and is also ${other}, with other content. Repeat the command with ${asPath} for the path, or with ${asRef} for the other`,
     )
   })
 

@@ -64,7 +64,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       const { opening: reachability, gate, clock, random } = this.#deps
       const { cwd, onProgress } = options
 
-      const terms = { cwd, snapshot: snapshotFor(options), commandFor: commands.link, signal, onProgress }
+      const terms = { cwd, snapshot: snapshotFor(options), signal, onProgress }
       using argument = await gate.admit(given, terms)
       const draftDeps = { clock, random, activeLinkCount: () => this.#active().length }
       const draft = await draftLink(draftDeps, argument.ref, { ...options, name: options.name ?? argument.name })

@@ -1,7 +1,6 @@
 // Resolves the argument of `publish` (a REF or a local path) to a fixed CID through the gate, checks that all its
 // content may be public, and pins it. A *plain* folder is one that is not private.
 import type { CID } from 'multiformats/cid'
-import * as commands from '../../advice/commands.ts'
 import type { Contents } from '../../api/contents.ts'
 import type { PublishOptions } from '../../api/publishing.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -31,7 +30,7 @@ interface Pinned {
 /** With `dryRun` it pins nothing. Throws REQUEST_INVALID for private content and for a folder's history. */
 export async function pinForPublishing(deps: PublicPinDeps, given: string, options: PublishOptions): Promise<Pinned> {
   const { cwd, dryRun, ifCid, signal, onProgress } = options
-  const terms = { cwd, snapshot: 'as add', commandFor: commands.publish, signal, onProgress } as const
+  const terms = { cwd, snapshot: 'as add', signal, onProgress } as const
   using argument = await deps.gate.admit(given, terms)
   const { ref } = argument
 

@@ -192,7 +192,7 @@ for (const [caller, call] of Object.entries(callers))
 test('a refusal shows how to spell each meaning, and equal content is not refused', async () => {
   const { code, stderr } = await runToEnd('link', 'photos/')
   assert.equal(code, 2)
-  assert.match(stderr, /'potluck link \.\/photos\/'.*'potluck link ref:photos\/'/)
+  assert.match(stderr, /with \.\/photos\/ for the path, or with ref:photos\/ for the other/)
   assert.match((await runToEnd('link', 'ref:photos/')).stderr, /shows 'photos\/' as it is at any time/)
   assert.equal((await owner.links.remove('ref:photos/')).urls.length, 1)
 
