@@ -6,7 +6,7 @@ import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
 const pauseMs = 50
 /** Each member that takes S3 writes merges the bucket after a series, which is therefore longer: half a minute. */
-const writesOf = (kind) => (kind === 'object' ? 480 : 96)
+const writesOf = (kind) => (kind === 'object' ? 528 : 96)
 const aftermathMs = 15_000
 
 const kinds = {
