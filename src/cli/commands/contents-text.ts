@@ -37,14 +37,18 @@ export function ignoredLines({ ignored }: LeftOut): string[] {
   return pathLines(ignored, `left out: ${counted(ignored.count, 'path')} ignored by a shared folder, or potluck's own`)
 }
 
+export function specialLines({ special }: LeftOut): string[] {
+  const text = counted(special.count, 'special file or invalid name', 'special files or invalid names')
+  return pathLines(special, `left out: ${text}`)
+}
+
 export function leftOutLines(leftOut: LeftOut): string[] {
-  const { hidden, special } = leftOut
-  const specialText = counted(special.count, 'special file or invalid name', 'special files or invalid names')
+  const { hidden } = leftOut
 
   return [
     ...ignoredLines(leftOut),
     ...pathLines(hidden, `left out: ${counted(hidden.count, 'hidden name')}`),
-    ...pathLines(special, `left out: ${specialText}`),
+    ...specialLines(leftOut),
   ]
 }
 

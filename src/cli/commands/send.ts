@@ -13,7 +13,7 @@ import type { Context } from '../context.ts'
 import { define, onReadingPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
-import { hiddenLines, ignoredLines, leftOutLines } from './contents-text.ts'
+import { hiddenLines, ignoredLines, specialLines } from './contents-text.ts'
 
 type Flags = Record<string, unknown>
 
@@ -89,7 +89,11 @@ async function reportSent(output: Output, sent: Sent): Promise<void> {
   await output.result(sent, sent.ticket, sent.ticket)
 
   const { contents } = sent
-  if (contents) for (const line of [...hiddenLines(contents), ...leftOutLines(contents.leftOut)]) output.warn(line)
+  if (contents) {
+    for (const line of [...hiddenLines(contents), ...ignoredLines(contents.leftOut)]) output.say(line)
+    // The user cannot expect these to be missing, so `--quiet` does not hide them.
+    for (const line of specialLines(contents.leftOut)) output.warn(line)
+  }
   output.say(sent.note)
   output.say(
     `sending ${counted(sent.files, 'file')}, ${formatSize(sent.size)}, until interrupted; the other person runs '${commands.get('TICKET')}'`,
