@@ -27,5 +27,8 @@ export function codeOf(error: unknown): string | undefined {
 
 /** The message of any thrown value. */
 export function sentenceOf(error: unknown): string {
+  // A connection to a name with several addresses fails with one error for each, and no message of its own.
+  if (error instanceof AggregateError && error.message === '') return error.errors.map(sentenceOf).join(', ')
+
   return error instanceof Error ? error.message : String(error)
 }

@@ -414,6 +414,8 @@ export type FindProviders = (cid: CID, options?: Searching) => AsyncIterable<Pro
 export interface Searching extends Abortable {
   /** True for the providers to leave out, so that the search goes on to further ones. */
   skips?: ((peer: PeerId) => boolean) | undefined
+  /** A busy router has asked to be queried again after this long. */
+  onPause?: ((pauseMs: number) => void) | undefined
 }
 
 /** Requests a URL that a stranger has named, and follows redirects. The caller must read the body or abort. */

@@ -81,23 +81,42 @@ function part(pieces: Uint8Array[]): Part {
 
 /**
  * Decodes a message lazily, so that a long one takes no more memory than on the wire. Skips blocks with an unknown hash
- * function. Throws PEER_BROKEN if the message is malformed.
+ * function, and a few items that cannot be read. Throws PEER_BROKEN if the message is malformed.
  */
 export function* readMessage(message: Uint8Array): Generator<MessageItem> {
+  const read = skippingReader()
+
   try {
     for (const { number, bytes } of fields(message)) {
       if (number === messageField.wantlist) {
-        yield* wantsIn(bytes)
+        yield* wantsIn(bytes, read)
       } else if (number === messageField.payload) {
-        const block = blockIn(bytes)
+        const block = read(blockIn, bytes)
         if (block) yield { block }
       } else if (number === messageField.presences) {
-        const presence = presenceIn(bytes)
+        const presence = read(presenceIn, bytes)
         if (presence) yield { presence }
       }
     }
   } catch (error) {
     throw unreadable(error)
+  }
+}
+
+type ItemReader = <Item>(decode: (bytes: Uint8Array) => Item, bytes: Uint8Array) => Item | undefined
+
+/** Returns undefined for an item that cannot be decoded. Failures are slow, so too many of them end the message. */
+function skippingReader(): ItemReader {
+  let failureCount = 0
+
+  return (decode, bytes) => {
+    try {
+      return decode(bytes)
+    } catch (error) {
+      failureCount++
+      if (failureCount > exchangeLimits.bitswapUnreadableMax) throw error
+      return undefined
+    }
   }
 }
 
@@ -122,11 +141,11 @@ function unreadable(cause: unknown): unknown {
   return new ExchangeError('PEER_BROKEN', 'the peer sent a Bitswap message that cannot be read', { cause })
 }
 
-function* wantsIn(wantlist: Uint8Array): Generator<MessageItem> {
+function* wantsIn(wantlist: Uint8Array, read: ItemReader): Generator<MessageItem> {
   for (const { number, bytes: entry } of fields(wantlist)) {
     if (number !== wantlistField.entries) continue
 
-    const want = wantIn(entry)
+    const want = read(wantIn, entry)
     if (want) yield { want }
   }
 }

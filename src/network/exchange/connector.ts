@@ -57,7 +57,8 @@ export class Connector {
     const supplier = hasLibp2pAddress ? await overLibp2p().catch(useFallback) : undefined
     if (supplier) return supplier
 
-    const reached = await this.#gateways.reach(urls.slice(0, exchangeLimits.gatewayUrlsMax), { signal })
+    const candidates = [...new Set(urls)].slice(0, exchangeLimits.gatewayUrlsMax)
+    const reached = await this.#gateways.reach(candidates, { signal, onPause: events.onPause })
     return new GatewaySupplier(this.#gateways, { peer, urls: reached }, events)
   }
 

@@ -3,7 +3,7 @@
 // content: when all of them lack a block, that block is looked up too, and every running member becomes a candidate.
 
 import type { CID } from 'multiformats/cid'
-import { linkedController } from '../../base/abort.ts'
+import { linkedController, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { logged, waitCancelled } from '../../base/failures.ts'
@@ -21,6 +21,7 @@ export interface SearchContext {
   findProviders: FindProviders
   /** Given only in the open network, where the addresses in a provider record may be outdated. */
   findAddresses?: Dht['findAddresses']
+  onPause?: Searching['onPause']
   members: () => readonly PeerInfo[]
   clock: Clock
   log: Log
@@ -76,7 +77,7 @@ export class Discovery {
     let backoffMs = searchAgainFirstMs
     while (!signal.aborted) {
       onSearch()
-      await this.#searchRoot()
+      await this.#waitForSearch(this.#searchRoot())
       onSearched()
 
       // Pause at least once, and then for as long as the known providers are enough.
@@ -89,6 +90,17 @@ export class Discovery {
       requestedPauseMs = onRepeat()
       backoffMs = Math.min(backoffMs * 2, searchAgainMostMs)
     }
+  }
+
+  /** A router may search for as long as a fetch waits. Meanwhile, the other sources must be asked again. */
+  async #waitForSearch(search: Promise<void>): Promise<void> {
+    const { findAddresses, clock, signal } = this.#deps
+    const isOpenNetwork = findAddresses !== undefined
+    if (!isOpenNetwork) return await search
+
+    await withDeadline(clock, exchangeLimits.searchOverlapMs, 'the search', () => search, { signal }).catch(
+      waitCancelled,
+    )
   }
 
   #forgetEndedLookups(): void {
@@ -200,8 +212,10 @@ export class Discovery {
   }
 
   async #search(cid: CID, signal: AbortSignal, skips?: Searching['skips']): Promise<void> {
+    const { onPause } = this.#deps
     try {
-      for await (const provider of this.#deps.findProviders(cid, { signal, skips })) this.#addProvider(provider)
+      for await (const provider of this.#deps.findProviders(cid, { signal, skips, onPause }))
+        this.#addProvider(provider)
     } catch (error) {
       if (!signal.aborted) this.#deps.log.debug(`the search for providers of ${cid} failed: ${sentenceOf(error)}`)
     }

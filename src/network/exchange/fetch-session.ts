@@ -44,7 +44,7 @@ import { Suppliers } from './suppliers.ts'
 import { FetchTally } from './tally.ts'
 import { Wants } from './wants.ts'
 
-export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'signal'> {
+export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'signal' | 'onPause'> {
   store: BlockStore
   writer: BlockWriter
   linksOf: LinksOf
@@ -66,6 +66,8 @@ export class Session implements FetchSession {
   readonly #arrivals = new Arrivals()
   readonly #stop: AbortController
   readonly #detach: () => void
+  /** Makes the fetch outlast a pause, unless its caller has said how long to wait. */
+  readonly #onPause: (pauseMs: number) => void
   #failure: { reason: unknown } | undefined
   /** The `reject` functions of the running `until` calls. */
   readonly #rejectOnFailure = new Set<(reason: unknown) => void>()
@@ -99,6 +101,9 @@ export class Session implements FetchSession {
     this.#detach = detach
 
     this.#stalls = new StallTracker(deps)
+    this.#onPause = (pauseMs) => {
+      if (options.patienceMs === undefined) this.#stalls.notePause(pauseMs)
+    }
     this.#suppliers = new Suppliers(
       {
         ...deps,
@@ -108,6 +113,7 @@ export class Session implements FetchSession {
         signal: controller.signal,
         connect: (provider) => this.#connect(provider),
         onClosed: (window) => this.#closeSupplier(window),
+        onPause: this.#onPause,
         onChange: () => this.#requests.schedule(),
         onUnavailable: (cid) => this.#arrivals.lacking(cid),
       },
@@ -366,6 +372,7 @@ export class Session implements FetchSession {
       lend: (cid, sizeBytes) => (cid.code === codecs.raw ? this.#deps.writer.lend?.(sizeBytes) : undefined),
       onBytes: (bytes) => window && this.#onBytes(window, bytes),
       onNoise: () => this.#stalls.discardPartialBlock(provider.peer),
+      onPause: this.#onPause,
       onGone: (reason) => window && this.#suppliers.drop(window, sentenceOf(reason)),
     }
 
@@ -397,8 +404,9 @@ export class Session implements FetchSession {
     if (this.#isHeldBack()) this.#options.onMoving?.()
 
     const silentMs = this.#stalls.withoutProgressMs
-    if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
-    else if (silentMs > quietMs) this.#reportWaiting(silentMs)
+    const leftMs = this.#options.patienceMs - Math.min(silentMs, this.#stalls.sincePauseMs)
+    if (leftMs < 0) this.#fail(this.#suppliers.failure(this.#tally.report()))
+    else if (silentMs > quietMs) this.#reportWaiting(leftMs)
   }
 
   /** True while no block is requested because the fetch waits for its rate limit or for another fetch. */
@@ -407,8 +415,8 @@ export class Session implements FetchSession {
     return isWaiting && this.#wants.busySuppliers === 0
   }
 
-  #reportWaiting(silentMs: number): void {
-    const note = this.#suppliers.waitingNote(this.#options.patienceMs - silentMs)
+  #reportWaiting(leftMs: number): void {
+    const note = this.#suppliers.waitingNote(leftMs)
     this.#options.onProgress?.({ phase: 'looking up', done: 0, unit: 'peers', note })
   }
 

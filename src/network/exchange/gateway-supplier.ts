@@ -43,11 +43,13 @@ export class GatewaySupplier implements Supplier {
     // Each worker has its own signal, because Node.js warns of many listeners on one.
     const signal = AbortSignal.any([this.#stop.signal])
 
+    const { onBytes, onPause } = this.#events
+
     while (this.#hasWork) {
       const cid = this.#queue.shift()!
       const url = this.#urls[0]!
       try {
-        const bytes = await this.#gateways.block(url, `${cid}`, { signal, onBytes: this.#events.onBytes })
+        const bytes = await this.#gateways.block(url, `${cid}`, { signal, onBytes, onPause })
         await this.#events.onAnswer(cid, bytes)
       } catch (error) {
         this.#queue.unshift(cid)

@@ -1,11 +1,14 @@
 // Requests to trustless gateways, for all fetches together. A gateway that asks for a pause gets it from all of them.
+// Requests wait for the end of a short pause. During a longer one they fail, so that other providers are asked.
 // Protocol: https://specs.ipfs.tech/http-gateways/trustless-gateway/
+
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import type { HttpsGet } from '../../core/ports.ts'
+import { isBusyStatus, retryAfterMs } from '../../core/retry-after.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { ExchangeError } from './errors.ts'
@@ -18,7 +21,12 @@ interface GatewaysDeps {
   clock: Clock
 }
 
-interface Receiving {
+interface Pausing {
+  /** Called with the rest of a pause that the gateway has asked for. */
+  onPause?: ((pauseMs: number) => void) | undefined
+}
+
+interface Receiving extends Pausing {
   signal: AbortSignal
   onBytes?: ((bytes: number) => void) | undefined
 }
@@ -27,8 +35,14 @@ const accept = 'application/vnd.ipld.raw'
 /** The empty block, with which the specification lets clients test a gateway. */
 const probeCid = 'bafkqaaa'
 /** Statuses that concern one block. A gateway that searches for a block in vain answers with 504. */
-const lackingStatuses = new Set([404, 410, 451, 504])
-const busyStatuses = new Set([429, 503])
+const lackingStatuses = new Set([403, 404, 410, 451, 504])
+/** Some gateways report a missing block with status 500, and a text that starts in one of these ways. */
+const lackingTexts = [
+  'ipld: could not find node',
+  'peer does not have',
+  'getting pieces containing cid',
+  'failed to load root node',
+]
 
 export class Gateways {
   readonly #deps: GatewaysDeps
@@ -39,10 +53,11 @@ export class Gateways {
   }
 
   /** The first of a provider's base URLs that answers, followed by the untried ones. Throws PEER_BROKEN. */
-  async reach(urls: readonly string[], options: Abortable): Promise<string[]> {
+  async reach(urls: readonly string[], options: Abortable & Pausing): Promise<string[]> {
+    const { onPause } = options
     let failure: unknown
     for (const [at, url] of urls.entries()) {
-      const probe = (signal: AbortSignal): Promise<unknown> => this.#request(url, probeCid, { signal })
+      const probe = (signal: AbortSignal): Promise<unknown> => this.#request(url, probeCid, { signal, onPause })
       try {
         await withDeadline(this.#deps.clock, exchangeLimits.gatewayProbeMs, 'connecting', probe, options)
         return urls.slice(at)
@@ -59,7 +74,7 @@ export class Gateways {
       try {
         const { status, bytes } = await this.#request(url, cid, options)
         if (status === 200) return bytes
-        if (lackingStatuses.has(status)) return undefined
+        if (saysLacking(status, bytes)) return undefined
         throw new Error(`it answers with HTTP status ${status}`)
       } catch (error) {
         if (options.signal.aborted || attempt === exchangeLimits.gatewayAttempts) throw requestFailed(url, error)
@@ -72,11 +87,12 @@ export class Gateways {
     const { signal } = options
 
     const pauseMs = (this.#busyUntilMs.get(url) ?? Number.NEGATIVE_INFINITY) - clock.monotonicMs()
+    if (pauseMs > 0) options.onPause?.(pauseMs)
     if (pauseMs > times.askMs) throw new Error(`it is busy, and asks to be tried again in ${formatTime(pauseMs)}`)
     if (pauseMs > 0) await sleep(clock, pauseMs, signal)
 
     const { status, retryAfter, body } = await https(`${url}/ipfs/${cid}?format=raw`, { accept, signal })
-    if (busyStatuses.has(status)) this.#noteBusy(url, retryAfter)
+    if (isBusyStatus(status)) this.#noteBusy(url, retryAfter, options)
 
     // The body of an error does not count as progress.
     const bytes = await this.#read(body, status === 200 ? options : { signal })
@@ -84,13 +100,12 @@ export class Gateways {
   }
 
   /** Pauses requests to a gateway for as long as its Retry-After header asks, within bounds. */
-  #noteBusy(url: string, retryAfter: string | undefined): void {
-    const { firstMs, mostMs } = exchangeLimits.gatewayRetry
-    // A missing or non-numeric header counts as 0.
-    const askedMs = Number(retryAfter) * 1_000 || 0
-    const busyMs = Math.min(Math.max(askedMs, firstMs), mostMs)
+  #noteBusy(url: string, retryAfter: string | undefined, { onPause }: Pausing): void {
+    const { clock } = this.#deps
+    const pauseMs = retryAfterMs(retryAfter, clock.nowMs()) ?? exchangeLimits.gatewayPauseMs
 
-    this.#busyUntilMs.set(url, this.#deps.clock.monotonicMs() + busyMs)
+    this.#busyUntilMs.set(url, clock.monotonicMs() + pauseMs)
+    onPause?.(pauseMs)
   }
 
   /** Stops just beyond the largest block, so that the fetch rejects the answer like any wrong one. */
@@ -109,6 +124,13 @@ export class Gateways {
     }
     return Buffer.concat(pieces)
   }
+}
+
+function saysLacking(status: number, body: Uint8Array): boolean {
+  if (status !== 500) return lackingStatuses.has(status)
+
+  const start = Buffer.from(body.subarray(0, 100)).toString()
+  return lackingTexts.some((text) => start.startsWith(text))
 }
 
 function requestFailed(url: string, cause: unknown): ExchangeError {

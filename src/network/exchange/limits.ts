@@ -94,8 +94,14 @@ export const exchangeLimits = {
   gatewayProbeMs: 8_000,
   /** How often one block is requested from one address. */
   gatewayAttempts: 4,
-  /** Bounds the pause that a busy HTTPS provider asks for. */
-  gatewayRetry: { firstMs: 1_000, mostMs: 60_000 },
+  /** The pause after a busy HTTPS provider has not said how long to wait. */
+  gatewayPauseMs: 1_000,
+  /** A fetch waits for a busy provider or router if the pause ends within this time after its last block. */
+  pausesMs: 300_000,
+  /** In the open network, a search that is still running after this long does not hold up the next one. */
+  searchOverlapMs: 10_000,
+  /** Unreadable wants, blocks and presences that are skipped in one Bitswap message, before it counts as malformed. */
+  bitswapUnreadableMax: 64,
   /** How many providers a fetch tries before it may give up. The DHT still names a provider two days after it left. */
   providersTriedMax: 100,
   /** Unreachable providers whose current addresses one fetch looks up at a time. */

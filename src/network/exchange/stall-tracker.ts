@@ -12,6 +12,7 @@ export class StallTracker {
   readonly #parts = new Map<PeerId, number>()
   #lastByteMs: number
   #bytesSinceBlock = 0
+  #pauseEndMs = Number.NEGATIVE_INFINITY
 
   constructor({ clock }: { clock: Clock }) {
     this.#clock = clock
@@ -46,6 +47,17 @@ export class StallTracker {
   /** Discards a supplier's partial progress, because its bytes turned out not to be a valid block. */
   discardPartialBlock(from: PeerId): void {
     this.#parts.delete(from)
+  }
+
+  /** Records that a busy provider or router has asked for a pause. Ignores one that ends too late to wait for. */
+  notePause(pauseMs: number): void {
+    if (this.withoutBlockMs + pauseMs > exchangeLimits.pausesMs) return
+    this.#pauseEndMs = Math.max(this.#pauseEndMs, this.#clock.monotonicMs() + pauseMs)
+  }
+
+  /** The time since the last pause ended. Negative while it lasts. */
+  get sincePauseMs(): number {
+    return this.#clock.monotonicMs() - this.#pauseEndMs
   }
 
   get withoutBlockMs(): number {

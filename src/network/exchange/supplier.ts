@@ -33,6 +33,8 @@ export interface SupplierEvents {
   onBytes?(bytes: number): void
   /** The received bytes were not an answer, but an unrequested or corrupt block. */
   onNoise?(): void
+  /** The provider is busy, and has asked to be tried again after this long. */
+  onPause?(pauseMs: number): void
   /** The supplier has failed. Its outstanding wants must be requested from others. */
   onGone(reason: unknown): void
 }

@@ -4,6 +4,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Agent } from 'node:https'
 import { isIP, type LookupFunction } from 'node:net'
+import { socketSettings } from '../../base/outgoing.ts'
 import type { HttpsGet } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { lookUpIps, lookupWith } from './connections/dns-names.ts'
@@ -52,7 +53,12 @@ export function publicHttps(isAllowed: (ip: string) => boolean = isPublicIp): Ht
     requireAllowedUrl(url, isAllowed)
 
     const https = process.getBuiltinModule('node:https')
-    agent ??= new https.Agent({ keepAlive: true, timeout: times.stallMs, lookup: lookupWithin(isAllowed) })
+    agent ??= new https.Agent({
+      ...socketSettings(),
+      keepAlive: true,
+      timeout: times.stallMs,
+      lookup: lookupWithin(isAllowed),
+    })
 
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>()
     const request = https.get(url, { agent, signal, headers: { accept, 'user-agent': 'potluck' } }, resolve)

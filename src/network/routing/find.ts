@@ -32,9 +32,11 @@ export interface SearchDeps {
   log: Log
 }
 
+type RunningSearch = Searching & { signal: AbortSignal }
+
 /** A search never throws for lack of providers; it rejects with the caller's reason when `signal` aborts. */
 export function providerSearch(deps: SearchDeps): FindProviders {
-  return async function* findProviders(cid, { signal, skips } = {}) {
+  return async function* findProviders(cid, { signal, skips, onPause } = {}) {
     signal?.throwIfAborted()
 
     const peers = new Set<PeerId>()
@@ -49,7 +51,7 @@ export function providerSearch(deps: SearchDeps): FindProviders {
     )
 
     try {
-      for await (const provider of search(deps, cid, controller.signal, skips)) {
+      for await (const provider of search(deps, cid, { signal: controller.signal, skips, onPause })) {
         yield provider
 
         // Holders from the cluster's records ('ring') do not count toward `providersMax`. Content split into groups may
@@ -75,8 +77,7 @@ export function providerSearch(deps: SearchDeps): FindProviders {
 async function* search(
   deps: SearchDeps,
   cid: CID,
-  signal: AbortSignal,
-  skips: Searching['skips'],
+  { signal, skips, onPause }: RunningSearch,
 ): AsyncGenerator<Provider> {
   const results = new SearchResults(deps, cid, signal, skips)
   // If this peer is still joining the DHT, this resolves once it has joined.
@@ -94,7 +95,7 @@ async function* search(
 
   if (deps.hubs?.isWorthAsking) {
     const isFoundDirectly = Promise.all(directSources).then(() => results.hasFound)
-    void results.collect('hub', () => askHubs(deps, cid, isFoundDirectly, signal))
+    void results.collect('hub', () => askHubs(deps, cid, isFoundDirectly, { signal, onPause }))
   }
 
   while (!signal.aborted) {
@@ -107,7 +108,12 @@ async function* search(
 }
 
 /** Queries hubs after the other sources' head start, or earlier if those have all ended without finding anything. */
-async function* askHubs(deps: SearchDeps, cid: CID, isFoundElsewhere: Promise<boolean>, signal: AbortSignal) {
+async function* askHubs(
+  deps: SearchDeps,
+  cid: CID,
+  isFoundElsewhere: Promise<boolean>,
+  { signal, onPause }: RunningSearch,
+) {
   const { controller, detach } = linkedController(signal)
   const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(waitCancelled)
   const earlyStart = isFoundElsewhere.then((isFound) => {
@@ -119,5 +125,5 @@ async function* askHubs(deps: SearchDeps, cid: CID, isFoundElsewhere: Promise<bo
 
   detach()
   controller.abort()
-  if (!signal.aborted && deps.hubs) yield* deps.hubs.providers(cid, { signal })
+  if (!signal.aborted && deps.hubs) yield* deps.hubs.providers(cid, { signal, onPause })
 }

@@ -1,26 +1,30 @@
 // A stateless HTTP client that asks one hub for the providers of a CID (Delegated Routing V1). The answer is untrusted:
 // its size, number of records and duration are bounded, and any failure becomes an error that names the hub.
 // Protocol: https://specs.ipfs.tech/routing/http-routing-v1/
+
 import type { CID } from 'multiformats/cid'
 import * as inviteAdvice from '../../advice/invites.ts'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
-import { limits } from '../../core/limits.ts'
+import type { HttpAnswer, HttpGet } from '../../base/outgoing.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import { isBusyStatus, retryAfterMs } from '../../core/retry-after.ts'
 import { RoutingError } from './errors.ts'
-import { hubFailure } from './hub-failures.ts'
-import { garbage, type IsAddress, peerOfRecord, recordLines, recordsOf } from './hub-records.ts'
+import { HubBusy, hubFailure } from './hub-failures.ts'
+import { garbage, type IsAddress, peersOf, recordLines, recordsOf } from './hub-records.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 
 export interface HubClientDeps {
-  /** The platform's `fetch`. */
-  fetch: typeof fetch
+  fetch: HttpGet
   isAddress: IsAddress
   /** The bearer token that a hub of a private network requires. */
   token: () => string | undefined
   clock: Clock
 }
+
+/** `timeoutMs` is `hubMs` by default. */
+type Asking = Abortable & { timeoutMs?: number }
 
 const json = 'application/json'
 const ndjson = 'application/x-ndjson'
@@ -32,12 +36,12 @@ const filters =
   'filter-addrs=unknown,tcp,dnsaddr,https,tls&filter-protocols=unknown,transport-bitswap,transport-ipfs-gateway-http'
 
 /** Yields up to `limits.hubRecordsMax` providers as they arrive. Throws HUB_FAILED or the signal's reason. */
-export function hubProviders(deps: HubClientDeps, hub: string, cid: CID, options?: Abortable) {
+export function hubProviders(deps: HubClientDeps, hub: string, cid: CID, options?: Asking) {
   return ask(deps, hub, `providers/${cid.toV1()}?${filters}`, 'Providers', options)
 }
 
 /** Yields the hub's records of a peer. Throws HUB_FAILED or the signal's reason. */
-export function hubPeers(deps: HubClientDeps, hub: string, peer: PeerId, options?: Abortable) {
+export function hubPeers(deps: HubClientDeps, hub: string, peer: PeerId, options?: Asking) {
   return ask(deps, hub, `peers/${peer}`, 'Peers', options)
 }
 
@@ -46,27 +50,22 @@ async function* ask(
   hub: string,
   path: string,
   list: 'Providers' | 'Peers',
-  { signal }: Abortable = {},
+  { signal, timeoutMs = routingTimes.hubMs }: Asking = {},
 ): AsyncGenerator<PeerInfo> {
   const { controller, detach } = linkedController(signal)
   const timeout = new BaseError('TIMED_OUT', 'it took too long')
-  const cancel = deps.clock.timer(routingTimes.hubMs, () => controller.abort(timeout))
+  const cancel = deps.clock.timer(timeoutMs, () => controller.abort(timeout))
 
   try {
     const headers: Record<string, string> = { accept: `${ndjson}, ${json};q=0.9` }
     const token = deps.token()
     if (token !== undefined) headers.authorization = `Bearer ${token}`
 
-    const response = await deps.fetch(`${hub}/routing/v1/${path}`, {
-      headers,
-      // Following a redirect could leak the token.
-      redirect: 'manual',
-      signal: controller.signal,
-    })
-    yield* peersIn(response, list, deps.isAddress)
+    const response = await deps.fetch(`${hub}/routing/v1/${path}`, { headers, signal: controller.signal })
+    yield* peersIn(response, list, deps)
   } catch (error) {
     signal?.throwIfAborted()
-    throw hubFailure(hub, error)
+    throw hubFailure(hub, controller.signal.aborted ? timeout : error)
   } finally {
     cancel()
     detach()
@@ -75,9 +74,9 @@ async function* ask(
   }
 }
 
-async function* peersIn(response: Response, list: 'Providers' | 'Peers', isAddress: IsAddress) {
+async function* peersIn(response: HttpAnswer, list: 'Providers' | 'Peers', { isAddress, clock }: HubClientDeps) {
   if (response.status === 404) return
-  if (response.status !== 200) throw refusal(response)
+  if (response.status !== 200) throw refusal(response, clock.nowMs())
 
   const contentType = response.headers.get('content-type') ?? 'nothing'
   const type = contentType.split(';', 1)[0]!.trim().toLowerCase()
@@ -85,21 +84,7 @@ async function* peersIn(response: Response, list: 'Providers' | 'Peers', isAddre
 
   const body = bounded(response.body ?? [])
   const records = type === ndjson ? recordLines(body) : recordsOf(await textOf(body), list)
-
-  let recordCount = 0
-  let hasPeer = false
-  for await (const record of records) {
-    const info = peerOfRecord(record, isAddress)
-    if (info) {
-      yield info
-      hasPeer = true
-    }
-
-    recordCount++
-    if (recordCount === limits.hubRecordsMax) break
-  }
-
-  if (recordCount > 0 && !hasPeer) throw garbage('none of its records names a peer')
+  yield* peersOf(records, isAddress)
 }
 
 async function* bounded(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -115,12 +100,17 @@ async function textOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {
   return Buffer.concat(await Array.fromAsync(pieces)).toString()
 }
 
-function refusal({ status, headers }: Response): RoutingError {
+function refusal({ status, headers }: HttpAnswer, nowMs: number): RoutingError {
   if (status === 401 || status === 403)
     return hubFailed(
       `refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and ${inviteAdvice.neededByHub}`,
     )
-  if (status === 429) return hubFailed('is limiting the rate of requests; try again later')
+
+  // Without Retry-After, a 503 usually comes from a proxy whose server is down.
+  const pauseMs = isBusyStatus(status) ? retryAfterMs(headers.get('retry-after'), nowMs) : undefined
+  if (status === 429)
+    return new HubBusy('is limiting the rate of requests; try again later', pauseMs ?? routingTimes.hubRestMs)
+  if (pauseMs !== undefined) return new HubBusy('is busy; try again later', pauseMs)
 
   if (status >= 300 && status < 400) {
     const location = headers.get('location')?.slice(0, 120)

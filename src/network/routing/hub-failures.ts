@@ -1,5 +1,4 @@
-// Turns a failed hub request into a message that names the hub, the problem and, where possible, the fix. `fetch` hides
-// the reason in the code of a nested `cause`.
+// Turns a failed hub request into a message that names the hub, the problem and, where possible, the fix.
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { RoutingError } from './errors.ts'
 
@@ -23,14 +22,24 @@ const connectionProblems: Record<string, string> = {
   EAI_AGAIN: 'its name cannot be looked up now',
   ETIMEDOUT: 'that machine does not answer',
   TIMED_OUT: 'it did not answer in time',
-  UND_ERR_CONNECT_TIMEOUT: 'that machine does not answer',
-  UND_ERR_HEADERS_TIMEOUT: 'that machine does not answer',
-  UND_ERR_SOCKET: 'it hung up in the middle of its answer',
+}
+
+/** A hub has asked for a pause. */
+export class HubBusy extends RoutingError {
+  readonly pauseMs: number
+
+  constructor(sentence: string, pauseMs: number) {
+    super('HUB_FAILED', sentence, { retryable: true })
+    this.pauseMs = pauseMs
+  }
 }
 
 /** Wraps any error from a hub request as HUB_FAILED with a complete message. */
 export function hubFailure(hub: string, error: unknown): RoutingError {
-  return new RoutingError('HUB_FAILED', `the hub ${hub} ${whatIsWrong(error)}`, { retryable: true, cause: error })
+  const sentence = `the hub ${hub} ${whatIsWrong(error)}`
+  if (error instanceof HubBusy) return new HubBusy(sentence, error.pauseMs)
+
+  return new RoutingError('HUB_FAILED', sentence, { retryable: true, cause: error })
 }
 
 function whatIsWrong(error: unknown): string {
@@ -44,10 +53,7 @@ function whatIsWrong(error: unknown): string {
     return `has an invalid certificate: ${reason}; no query was sent`
   }
   if (/SSL|TLS|EPROTO/.test(code)) return `does not speak TLS there (${code}): was http:// meant?`
-  if ((cause as Error | null)?.name === 'HTTPParserError') return 'does not speak HTTP there: is the port right?'
-  // `fetch` blocks the well-known ports of other protocols.
-  if (sentenceOf(cause) === 'bad port')
-    return 'is not reachable: Node.js blocks HTTP requests to that port; is the port right?'
+  if (code.startsWith('HPE_')) return 'does not speak HTTP there: is the port right?'
 
   return `is not reachable: ${connectionProblems[code] ?? sentenceOf(cause)}`
 }

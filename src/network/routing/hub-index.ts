@@ -1,17 +1,21 @@
 // Asks up to `limits.hubsMax` hubs in parallel, over HTTP, for the providers of a CID. It uses the configured hubs, and
 // connected ones that report their HTTP port. A hub that fails or sends invalid data is skipped for a while, and does
 // not affect the others. Searches also work without hubs.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { merged } from '../../base/merged.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import type { Network } from '../../core/ports.ts'
+import type { Network, Searching } from '../../core/ports.ts'
 import { formatTime } from '../../core/units.ts'
 import { type HubClientDeps, hubPeers, hubProviders } from './hub-client.ts'
+import { HubBusy } from './hub-failures.ts'
 import { askHubPort, hubProtocol, hubUrl } from './hub-port.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 
@@ -50,6 +54,8 @@ export class HubIndex {
   readonly #ports = new Lru<PeerId, number>(routingLimits.hubsRemembered)
   /** For each hub that failed, the time until which it is skipped. */
   readonly #skipUntilMs = new Lru<string, number>(routingLimits.hubsRemembered)
+  /** For each hub that is busy, the time until which it has asked not to be queried. */
+  readonly #busyUntilMs = new Lru<string, number>(routingLimits.hubsRemembered)
 
   constructor(deps: HubIndexDeps, { hubs, kind }: HubIndexOptions) {
     this.#deps = deps
@@ -63,9 +69,9 @@ export class HubIndex {
   }
 
   /** Yields providers from all hubs as they arrive. A hub's failure is logged, and never thrown. */
-  async *providers(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
+  async *providers(cid: CID, { signal, onPause }: Searching = {}): AsyncGenerator<PeerInfo> {
     const askedUrls = new Set<string>()
-    const answers = this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, askedUrls, { signal }))
+    const answers = this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, askedUrls, { signal, onPause }))
     yield* merged(answers)
   }
 
@@ -84,7 +90,8 @@ export class HubIndex {
     const startedMs = clock.monotonicMs()
 
     try {
-      const records = await Array.fromAsync(hubPeers(this.#deps, hub.url, network.self, { signal }))
+      const asking = { signal, timeoutMs: this.#timeoutMsOf(hub) }
+      const records = await Array.fromAsync(hubPeers(this.#deps, hub.url, network.self, asking))
       const ownRecords = records.filter(({ peer }) => peer === network.self)
       this.#deps.onSelf?.(ownRecords.flatMap(({ addresses }) => addresses))
 
@@ -101,28 +108,59 @@ export class HubIndex {
     hubPromise: Promise<Hub | undefined>,
     cid: CID,
     askedUrls: Set<string>,
-    { signal }: Abortable,
+    { signal, onPause }: Searching,
   ): AsyncGenerator<PeerInfo> {
-    const { neighborhood, clock, log } = this.#deps
-    const url = (await hubPromise)?.url
-    if (url === undefined || askedUrls.has(url)) return
-    const isSkipped = (this.#skipUntilMs.get(url) ?? 0) > clock.monotonicMs()
+    const { clock } = this.#deps
+    const hub = await hubPromise
+    if (!hub || askedUrls.has(hub.url)) return
+    const isSkipped = (this.#skipUntilMs.get(hub.url) ?? 0) > clock.monotonicMs()
     if (isSkipped) return
 
-    askedUrls.add(url)
+    askedUrls.add(hub.url)
+    for (let attempts = 0; ; attempts++) {
+      // Wait for the end of a short pause. After a longer one, the caller may search again.
+      const pauseMs = (this.#busyUntilMs.get(hub.url) ?? Number.NEGATIVE_INFINITY) - clock.monotonicMs()
+      if (pauseMs > 0) onPause?.(pauseMs)
+      if (pauseMs > routingTimes.hubMs || attempts === routingLimits.hubAttempts) return
+      if (pauseMs > 0) await sleep(clock, pauseMs, signal).catch(waitCancelled)
+      if (signal?.aborted) return
+
+      const { isBusy } = yield* this.#askOnce(hub, cid, { signal })
+      if (!isBusy) return
+    }
+  }
+
+  async *#askOnce(hub: Hub, cid: CID, { signal }: Abortable): AsyncGenerator<PeerInfo, { isBusy: boolean }> {
+    const { neighborhood, clock, log } = this.#deps
+    const { url } = hub
+
     try {
       const believes = await neighborhood?.believesHub(url)
-      for await (const { peer, addresses } of hubProviders(this.#deps, url, cid, { signal })) {
+      const asking = { signal, timeoutMs: this.#timeoutMsOf(hub) }
+      for await (const { peer, addresses } of hubProviders(this.#deps, url, cid, asking)) {
         yield { peer, addresses: believes ? addresses.filter(believes) : addresses }
       }
     } catch (error) {
-      if (signal?.aborted) return
-
+      if (signal?.aborted) return { isBusy: false }
       log.debug(sentenceOf(error))
-      this.#skipUntilMs.set(url, clock.monotonicMs() + routingTimes.hubRestMs)
+
+      // A cluster's hub is not waited for, because members also find content without it.
+      const pauseMs = error instanceof HubBusy ? error.pauseMs : 0
+      if (pauseMs > 0 && this.#kind === 'open') {
+        this.#busyUntilMs.set(url, clock.monotonicMs() + pauseMs)
+        return { isBusy: true }
+      }
+
+      this.#skipUntilMs.set(url, clock.monotonicMs() + Math.max(routingTimes.hubRestMs, pauseMs))
       // Forget the cached ports, because the hub may have restarted on another one.
       for (const { peer } of this.#connectedHubs()) this.#ports.delete(peer)
     }
+    return { isBusy: false }
+  }
+
+  #timeoutMsOf({ from }: Hub): number {
+    const mayBeAnyRouter = this.#kind === 'open' && from === 'config'
+    return mayBeAnyRouter ? routingTimes.routerMs : routingTimes.hubMs
   }
 
   /** One promise per hub, which resolves once its URL is known. Configured hubs come first. */

@@ -20,34 +20,76 @@ export function recordsOf(text: string, list: 'Providers' | 'Peers'): unknown[] 
   // Some servers say null for an empty list.
   if (records === null || (records === undefined && isEmptyObject(document))) return []
   if (!Array.isArray(records)) throw garbage(`it sends JSON without a list of ${list}`)
-  return records.slice(0, limits.hubRecordsMax)
+  return records
 }
 
-/** Yields the records of a newline-delimited response as they arrive. Throws HUB_FAILED. */
+/**
+ * Yields the records of a newline-delimited response as they arrive. For a line that is no record, it yields the error
+ * that describes it, and goes on.
+ */
 export async function* recordLines(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<unknown> {
   const decoder = new TextDecoder()
   let unfinishedLine = ''
 
   for await (const piece of pieces) {
     const lines = (unfinishedLine + decoder.decode(piece, { stream: true })).split('\n')
-    unfinishedLine = lines.pop() ?? ''
+    // Of a line that is too long, keep only enough to recognize it as such.
+    unfinishedLine = lines.pop()!.slice(0, routingLimits.hubRecordCharactersMax + 1)
     for (const line of lines) if (line.trim() !== '') yield parseLine(line)
-    if (unfinishedLine.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends an unterminated record')
   }
 
   if (unfinishedLine.trim() !== '') yield parseLine(unfinishedLine)
 }
 
+/**
+ * Yields the peers that records name, and skips records that are unreadable or repeated. Throws HUB_FAILED if there are
+ * only records that no router would send.
+ */
+export async function* peersOf(
+  records: AsyncIterable<unknown> | Iterable<unknown>,
+  isAddress: IsAddress,
+): AsyncGenerator<PeerInfo> {
+  const seen = new Set<string>()
+  let examinedCount = 0
+  const isAddressWithinLimit: IsAddress = (text) => examinedCount++ < routingLimits.hubItemsMax && isAddress(text)
+  let problem: RoutingError | undefined
+  let isRouter = false
+
+  for await (const record of records) {
+    const info = peerOfRecord(record, isAddressWithinLimit)
+    // The specification lets routers add schemas, which clients must ignore.
+    if (info || hasSchema(record)) isRouter = true
+    else problem ??= record instanceof RoutingError ? record : garbage('none of its records names a peer')
+
+    const key = JSON.stringify(info)
+    if (info && !seen.has(key)) {
+      seen.add(key)
+      yield info
+    }
+
+    examinedCount++
+    if (seen.size === limits.hubRecordsMax || examinedCount >= routingLimits.hubItemsMax) break
+  }
+
+  if (problem && !isRouter) throw problem
+}
+
+function hasSchema(record: unknown): boolean {
+  return typeof (record as { Schema?: unknown } | null)?.Schema === 'string'
+}
+
 /** The peer that a record names, without its invalid addresses; undefined if the record has no valid PeerId. */
-export function peerOfRecord(record: unknown, isAddress: IsAddress): PeerInfo | undefined {
+function peerOfRecord(record: unknown, isAddress: IsAddress): PeerInfo | undefined {
   const { ID: id, Addrs: addresses } = (record ?? {}) as Record<string, unknown>
   const peer = typeof id === 'string' ? readPeerId(id) : undefined
   if (!peer) return undefined
 
-  const texts = Array.isArray(addresses) ? addresses.slice(0, limits.addressesPerPeerMax) : []
+  const texts = new Set(Array.isArray(addresses) ? addresses : [])
   const valid = new Set<string>()
   for (const text of texts) {
+    if (valid.size === limits.addressesPerPeerMax) break
     if (typeof text !== 'string') continue
+
     const bare = bareFor(peer, text, isAddress)
     if (bare !== undefined) valid.add(bare)
   }
@@ -66,8 +108,13 @@ function bareFor(peer: PeerId, text: string, isAddress: IsAddress): string | und
 }
 
 function parseLine(line: string): unknown {
-  if (line.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends a record that is too long')
-  return parse(line)
+  if (line.length > routingLimits.hubRecordCharactersMax) return garbage('it sends a record that is too long')
+
+  try {
+    return parse(line)
+  } catch (error) {
+    return error
+  }
 }
 
 function parse(text: string): unknown {

@@ -31,6 +31,10 @@ export const routingLimits = {
   hubAnswerBytesMax: 1 * MiB,
   /** Maximum length of one record in a hub's response: twice the length of the largest accepted address list. */
   hubRecordCharactersMax: 16 * KiB,
+  /** Records and addresses that are examined in one response, whether they are usable or not. */
+  hubItemsMax: 10_000,
+  /** How often one search asks a hub that is busy for a moment. */
+  hubAttempts: 3,
   /** Connected hubs whose port is cached, and hubs whose last failure is remembered. */
   hubsRemembered: 256,
 } as const
@@ -41,8 +45,10 @@ export const routingTimes = {
    * result. Hubs thus do not learn about content that the cluster finds and fetches quickly by itself.
    */
   hubHeadStartMs: 300,
-  /** The timeout of a hub request. The hub's own search ends sooner. */
+  /** The timeout of a request to potluck's own hub, whose search ends sooner. */
   hubMs: 10_000,
+  /** The same for a configured hub in the open network, which may be any router. Those search for up to 30 s. */
+  routerMs: 35_000,
   /** A hub that failed is skipped for this long, so that a dead one does not delay every search. */
   hubRestMs: 15_000,
   /** The renewal interval of provider records: half of their 48 h lifetime, less slack for a machine that sleeps. */

@@ -43,17 +43,17 @@ export class SearchResults {
   /** Queues the new providers of one source, which is started once `after` resolves. Never rejects. */
   async collect(via: FoundVia, source: () => AsyncIterable<PeerInfo>, after?: Promise<void>): Promise<void> {
     const countMax = via === 'ring' ? limits.membersMax : limits.providersMax
-    let count = 0
+    const peers = new Set<PeerId>()
     this.openSources++
 
     try {
       if (after) await after
       for await (const { peer, addresses } of source()) {
-        if (this.#signal.aborted || count === countMax) break
+        if (this.#signal.aborted || peers.size === countMax) break
         const provider: Provider = { peer, addresses: addresses.slice(0, limits.addressesPerPeerMax), via }
         if (this.#skips?.(peer) || !this.#isNew(provider)) continue
 
-        count++
+        peers.add(peer)
         this.queue.push(provider)
         this.hasFound = true
         this.wake()
@@ -68,20 +68,23 @@ export class SearchResults {
   }
 }
 
-/** A filter that passes each provider once per source, and once more if it first came without addresses. */
+/**
+ * A filter that passes each provider once per source, and again if it comes with further addresses: a router has a
+ * record for each protocol of a provider.
+ */
 function newProviderFilter(self: PeerId): (provider: Provider) => boolean {
-  // The sources and peers that have passed, and whether each had addresses.
-  const passed = new Map<string, { hadAddresses: boolean }>()
+  // The addresses that have passed, by source and peer.
+  const passed = new Map<string, Set<string>>()
 
   return ({ peer, addresses, via }) => {
     if (peer === self) return false
 
     const key = `${via} ${peer}`
     const earlier = passed.get(key)
-    const hasAddresses = addresses.length > 0
-    const isNews = !earlier || (hasAddresses && !earlier.hadAddresses)
+    const all = new Set([...(earlier ?? []), ...addresses])
+    const isNews = !earlier || (all.size > earlier.size && earlier.size < 2 * limits.addressesPerPeerMax)
 
-    if (isNews) passed.set(key, { hadAddresses: hasAddresses })
+    if (isNews) passed.set(key, all)
     return isNews
   }
 }

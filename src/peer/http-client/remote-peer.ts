@@ -1,6 +1,7 @@
 // The client of a running peer's HTTP API. It has the same methods as an in-process peer, generated from the table of
 // operations. Results arrive as JSON lines, and content as a plain body. Aborting the signal closes the request, which
 // stops the work in the peer.
+
 import { type ClientRequest, type IncomingMessage, request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
@@ -11,6 +12,7 @@ import { operations, type Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { systemClock } from '../../base/clock.ts'
 import { BaseError, codeOf } from '../../base/errors.ts'
+import { socketSettings } from '../../base/outgoing.ts'
 import type { OnProgress } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
@@ -218,7 +220,7 @@ class Client {
       const url = new URL(path, this.#api.address)
       // Only the remote API uses TLS, and loading it would slow down every command.
       const send = url.protocol === 'https:' ? process.getBuiltinModule('node:https').request : request
-      const outgoing = send(url, { method, headers, ...(signal && { signal }) }, resolve)
+      const outgoing = send(url, { ...socketSettings(), method, headers, ...(signal && { signal }) }, resolve)
 
       outgoing.on('error', (error) => reject(connectionFailure(error, signal)))
 

@@ -3,11 +3,13 @@
 //
 // A *place* is a candidate base URL. A probe fetches `PLACE/link/try/QUESTION`, with a random question, and expects an
 // answer that only this peer can compute. *Home* means the local network here, not the peer's home directory.
+
 import { base32 } from 'multiformats/bases/base32'
 import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { type HttpGet, httpGet } from '../../base/outgoing.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -16,7 +18,6 @@ import { isLocalIp, machineInterfaces } from '../../network/p2p/ip.ts'
 import { requireSeparateOrigins } from '../home/config-web.ts'
 import { NodeError } from '../home/errors.ts'
 import { answerTo, questions as probeRequests, answers as probeResponses, respondsWith } from '../node/link-tries.ts'
-import { fetchLate } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import { HomeListener } from './home-listener.ts'
 import { linkLimits, linkTimes } from './limits.ts'
@@ -45,7 +46,7 @@ export interface LinkReachabilityDeps {
   others: () => Others | undefined
   /** IP addresses of this machine. */
   own: () => string[]
-  fetch: typeof fetch
+  fetch: HttpGet
   clock: Clock
   random: Random
 }
@@ -186,7 +187,7 @@ export function linkReachabilityOf(
 
   const own = () => machineInterfaces().map((network) => network.replace(/\/\d+$/, ''))
   const publicUrl = () => peer.config['links.url']
-  const reachability = new LinkReachability({ publicUrl, others, own, fetch: fetchLate, clock, random })
+  const reachability = new LinkReachability({ publicUrl, others, own, fetch: httpGet, clock, random })
 
   peer.onSetting('links.home', (config) => reachability.home.apply(config['links.home']))
   peer.onSetting('links.url', requireSeparateOrigins)

@@ -1,18 +1,20 @@
 // Finds the *hub*, a reachable peer that passes requests on, through which a link opens in any browser. It asks each
 // connected hub for its URL, and tests that URL.
+
 import { base32 } from 'multiformats/bases/base32'
 import * as advice from '../../advice/web-links.ts'
 import { reaches } from '../../api/links.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { httpGet } from '../../base/outgoing.ts'
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Connected } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { NodeError } from '../home/errors.ts'
 import { respondsWith } from '../node/link-tries.ts'
-import { fetchLate, type Online } from '../node/online.ts'
+import type { Online } from '../node/online.ts'
 import { placesOf } from './places.ts'
 import type { Base, LinkReachability } from './reachability.ts'
 import { type Offer, offerProtocol, offers, readHead } from './web-protocol.ts'
@@ -77,7 +79,7 @@ async function baseAt(deps: WebDeps, hub: Connected, { signal }: Abortable): Pro
   // Fetch a random question through the hub. Only this peer can give the right answer to it.
   const question = base32.baseEncode(random.bytes(16))
   const probe = `${url}/link/try/${question}`
-  const isReached = await respondsWith({ fetch: fetchLate, clock }, probe, opening.answer(question), signal)
+  const isReached = await respondsWith({ fetch: httpGet, clock }, probe, opening.answer(question), signal)
   if (!isReached) throw obstacle(advice.unreached(hubUrl))
 
   // Only to classify the URL by who can reach it.

@@ -1,5 +1,6 @@
 // Opens the parts of an online peer (online.ts) in the order in which they depend on each other, and starts their
 // background work.
+import { httpGet } from '../../base/outgoing.ts'
 import type { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { Collecting } from '../../content/store/collecting.ts'
@@ -17,7 +18,7 @@ import { KnownHubs } from './known-hubs.ts'
 import { MachineNameSync } from './machines.ts'
 import { observe, openMemberCalls } from './member-calls.ts'
 import { openObjects } from './objects.ts'
-import { fetchLate, type Online, type OnlinePorts } from './online.ts'
+import type { Online, OnlinePorts } from './online.ts'
 import { offerRecovery } from './recovery.ts'
 import { announceKept } from './roots.ts'
 import { openClusterSecrets } from './rotate.ts'
@@ -60,7 +61,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const machines = scope.use(new MachineNameSync({ members, ledger, records, vault, table }, config))
   records.votes.useNames(machines.names)
 
-  const memberCalls = await openMemberCalls(deps, components, scope, fetchLate)
+  const memberCalls = await openMemberCalls(deps, components, scope, httpGet)
   const problemCalls = await observe(deps.observer, components, scope)
 
   // Background work.
@@ -107,7 +108,7 @@ function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {
   const { neighborhood } = host
 
   return new HubIndex(
-    { network: host.network, fetch: fetchLate, isAddress, neighborhood, token, clock, log, onSelf: host.suspectCopyAt },
+    { network: host.network, fetch: httpGet, isAddress, neighborhood, token, clock, log, onSelf: host.suspectCopyAt },
     { hubs: config.hubs, kind: config.network },
   )
 }

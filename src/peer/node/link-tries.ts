@@ -1,8 +1,10 @@
 // Tests whether links are reachable at an address, from this machine and on behalf of other members. The requester
 // never sees the response: it sends the expected answer, and learns only whether the response matched.
+
 import { createHmac } from 'node:crypto'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import type { HttpGet } from '../../base/outgoing.ts'
 import { limits } from '../../core/limits.ts'
 import type { AnswerCall } from '../../core/ports.ts'
 import { flag, list, map, message, text } from '../../core/shapes.ts'
@@ -29,7 +31,7 @@ export const answers = message(list('list of answers', flag, limits.linkPlacesMa
 const questionUrl = /^https?:\/\/[^/?#@]+(\/[\w.-]+)*\/link\/try\/[a-z2-7]{26}$/
 
 export interface TryDeps {
-  fetch: typeof fetch
+  fetch: HttpGet
   clock: Clock
 }
 
@@ -57,7 +59,7 @@ export async function respondsWith({ fetch, clock }: TryDeps, url: string, answe
   if (!questionUrl.test(url)) return false
 
   const ask = async (signal: AbortSignal) => {
-    const response = await fetch(url, { redirect: 'error', signal, headers: { accept: 'text/plain' } })
+    const response = await fetch(url, { signal, headers: { accept: 'text/plain' } })
 
     let body = ''
     for await (const bytes of response.body ?? []) {

@@ -1,4 +1,5 @@
 // Opens the small protocols with which members ask each other about buckets, links, keys, risks and problems.
+import type { HttpGet } from '../../base/outgoing.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Calls } from '../../core/ports.ts'
 import type { Components } from './assemble.ts'
@@ -14,7 +15,7 @@ export async function openMemberCalls(
   deps: OnlinePorts,
   components: Components,
   scope: Scope,
-  fetch: typeof globalThis.fetch,
+  fetch: HttpGet,
 ): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers' | 'buckets'>> {
   const { clock, plainLinks, isExposed, inheritKey } = deps
   const { openCalls, ledger, members } = components

@@ -144,6 +144,3 @@ export interface Online extends AsyncDisposable {
   /** All background work. */
   readonly loops: readonly WorkerLoop[]
 }
-
-// Defers the access to `fetch`. Node.js loads its code on first access, which would add a tenth to the startup time.
-export const fetchLate: typeof fetch = (...given) => fetch(...given)

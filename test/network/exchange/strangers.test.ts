@@ -4,7 +4,13 @@ import { test } from 'node:test'
 import { sleep } from '../../../src/base/clock.ts'
 import { ByteReader } from '../../../src/base/frames.ts'
 import { httpsUrlOf } from '../../../src/core/address.ts'
-import { bitswapProtocol, blockPart, messageOf, readMessage } from '../../../src/network/exchange/bitswap-message.ts'
+import {
+  bitswapProtocol,
+  blockPart,
+  messageOf,
+  presencePart,
+  readMessage,
+} from '../../../src/network/exchange/bitswap-message.ts'
 import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
 import { dagOf } from './dags.ts'
 import { assertHas, failureOf, fetchAll, World } from './world.ts'
@@ -140,7 +146,7 @@ async function overHttps(answer) {
   const https = async (url, { accept }) => {
     assert.equal(accept, 'application/vnd.ipld.raw')
     const block = dag.blocks.find(({ cid }) => url.endsWith(`/ipfs/${cid}?format=raw`))
-    return { status: 200, body: block ? [block.bytes] : [], ...(await answer(url)) }
+    return { status: 200, body: block ? [block.bytes] : [], ...(await answer(url, world.clock)) }
   }
 
   const provider = { peer: 'store', addresses: ['/dns/one.test/https', '/dns/two.test/https'] }
@@ -158,6 +164,55 @@ test('an HTTPS provider is used although it is sometimes busy, or one of its add
   await overHttps((url) => url.includes('one.test') && { status: 500 })
 })
 
+test('a fetch outlasts the pause that a gateway asks for, and sends it no request meanwhile', async () => {
+  const inSeconds = () => '120'
+  const asDate = (untilMs) => new Date(untilMs).toUTCString()
+
+  for (const format of [inSeconds, asDate]) {
+    const firstMs = new Map()
+    let earlyCount = 0
+    const tookMs = await overHttps((url, clock) => {
+      const { host } = new URL(url)
+      if (url.includes('bafkqaaa') && !firstMs.has(host)) return undefined
+      if (!firstMs.has(host)) firstMs.set(host, clock.nowMs())
+
+      const sinceMs = clock.nowMs() - firstMs.get(host)
+      if (sinceMs > 0 && sinceMs < 119_000) earlyCount++
+      return sinceMs === 0 && { status: 429, retryAfter: format(clock.nowMs() + 120_000) }
+    })
+    assert.equal(earlyCount, 0)
+    assert.ok(tookMs >= 119_000 && tookMs < 130_000, `${tookMs}`)
+  }
+})
+
+test('a fetch outlasts the pause that a router asks for, and searches again while a router is still searching', async () => {
+  for (const obstacle of ['pause', 'search']) {
+    await using world = new World()
+    const dag = dagOf({ leaves: 2 })
+    const { info } = (await world.peer('provider', { blocks: dag.blocks })).network
+    const readyMs = world.clock.monotonicMs() + (obstacle === 'pause' ? 60_000 : 5_000)
+
+    async function* findProviders(_, { signal, onPause }) {
+      const leftMs = readyMs - world.clock.monotonicMs()
+      if (leftMs <= 0) yield info
+      else if (obstacle === 'pause') onPause(leftMs)
+      else await sleep(world.clock, 35_000, signal)
+    }
+    const fetcher = await world.peer('fetcher', { findProviders, findAddresses: naming() })
+    await fetchAll(world, fetcher, dag)
+    await assertHas(fetcher, dag)
+  }
+})
+
+test('an unreadable item of a Bitswap message does not cost the others', () => {
+  const [block] = dagOf({ leaves: 1 }).blocks
+  const unreadable = presencePart({ bytes: Uint8Array.of(9, 9) }, true)
+  const read = (parts) => [...readMessage(Buffer.concat(messageOf(parts).slice(1)))]
+
+  assert.equal(read([unreadable, blockPart(block.cid, block.bytes)]).length, 1)
+  assert.throws(() => read(Array(exchangeLimits.bitswapUnreadableMax + 1).fill(unreadable)), { code: 'PEER_BROKEN' })
+})
+
 test('wrong, endless, missing and late answers over HTTPS end in an error', async () => {
   function* endless() {
     for (;;) yield new Uint8Array(65_536)
@@ -166,6 +221,10 @@ test('wrong, endless, missing and late answers over HTTPS end in an error', asyn
     [() => ({ body: [Buffer.from('forged')] }), /does not match the hash/],
     [() => ({ body: endless() }), /the limit is 2097152/],
     [() => ({ status: 404 }), /lacks it/],
+    [() => ({ status: 403 }), /lacks it/],
+    [() => ({ status: 500, body: [Buffer.from('ipld: could not find node')] }), /lacks it/],
+    [() => ({ status: 500, body: [Buffer.from('out of memory')] }), /status 500/],
+    [() => ({ status: 429, retryAfter: '3600' }), /is busy/],
     [() => ({ status: 429, retryAfter: '50' }), /is busy/],
     [() => new Promise(() => {}), /could not be reached .*two\.test/],
   ])

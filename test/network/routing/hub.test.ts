@@ -1,5 +1,6 @@
 // The hub client over real sockets, against hubs that answer, lie, stall, send garbage or have a wrong certificate. A
 // bad hub does not affect the others, and `check` describes its problem.
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
@@ -9,8 +10,9 @@ import { after, test } from 'node:test'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { systemClock } from '../../../src/base/clock.ts'
+import { sleep, systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { httpGet } from '../../../src/base/outgoing.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { readPeerId } from '../../../src/core/peer-id.ts'
@@ -60,7 +62,14 @@ const says = (body: string | Uint8Array, type = 'application/json', status = 200
 const nobody = { self, connected: () => [], open: () => Promise.reject(new Error('nobody is there')) }
 
 function index(hubs: string[], deps: Partial<HubIndexDeps> = {}, kind: HubIndexOptions['kind'] = 'private'): HubIndex {
-  const common = { fetch, isAddress, clock: systemClock, log: silentLog, network: nobody, token: () => 'the token' }
+  const common = {
+    fetch: httpGet,
+    isAddress,
+    clock: systemClock,
+    log: silentLog,
+    network: nobody,
+    token: () => 'the token',
+  }
   return new HubIndex({ ...common, ...deps }, { hubs, kind })
 }
 
@@ -197,7 +206,7 @@ test('endless responses, records and lists are cut off', async () => {
   })
   assert.match(await wrong(endless), /its answer is too long/)
   const line = await says('x'.repeat(100_000), 'application/x-ndjson')
-  assert.match(await wrong(line), /an unterminated record|a record that is too long/)
+  assert.match(await wrong(line), /a record that is too long/)
   const many = Array.from({ length: 5_000 }, () => record(newPeerId(random)))
   const list = await says(JSON.stringify({ Providers: many.slice(0, 1_000) }))
   assert.equal((await found([list])).length, limits.hubRecordsMax)
@@ -231,7 +240,6 @@ test('connection, DNS, HTTP, TLS and certificate failures each have their own me
   const { port } = gone.address() as AddressInfo
   gone.close()
   assert.match(await wrong(`http://127.0.0.1:${port}`), /is not reachable: connection refused/)
-  assert.match(await wrong('http://127.0.0.1:9'), /blocks HTTP requests to that port/)
   const noise = createTcpServer((socket) => socket.on('error', () => {}).end('SSH-2.0-OpenSSH\r\n'))
   assert.match(await wrong(await listening(noise)), /does not speak HTTP there/)
   const plain = await says('{}')
@@ -301,6 +309,63 @@ test('a silent hub times out while others answer', async () => {
   await clock.settle()
   await clock.advance(routingTimes.hubMs)
   assert.match(await checking, /is not reachable: it did not answer in time/)
+})
+
+test('a record that is unreadable, unknown or repeated does not cost the others', async () => {
+  const quic = Array.from({ length: 50 }, (_, port) => `/ip4/10.0.0.1/udp/${port + 1}/quic-v1`)
+  const repeated = Array(150).fill(JSON.stringify(record(first)))
+  const unknown = '{"Schema":"future"}'
+  const lines = [
+    '{"ID":',
+    'x'.repeat(200_000),
+    unknown,
+    ...repeated,
+    JSON.stringify(record(second, [...quic, address])),
+  ]
+  const expected = [`${first} ${address}`, `${second} ${address}`]
+  assert.deepEqual(await found([await says(lines.join('\n'), 'application/x-ndjson')]), expected)
+  assert.deepEqual(await found([await says(`{"Providers":[${lines.slice(2)}]}`)]), expected)
+
+  const [state] = await index([await says(unknown, 'application/x-ndjson')]).check()
+  assert.equal(state?.isWell, true)
+})
+
+/** An open peer's index of one router, which gives these answers in turn and then names a provider. */
+function router(clock: VirtualClock, answers: { afterMs?: number; status?: number; retryAfter?: string }[]) {
+  const askedSeconds: number[] = []
+  const fromMs = clock.monotonicMs()
+  const fetch: HubIndexDeps['fetch'] = async (_url, { signal }) => {
+    askedSeconds.push(Math.floor((clock.monotonicMs() - fromMs) / 1_000))
+    const { afterMs = 0, status = 200, retryAfter = '' } = answers.shift() ?? {}
+    await sleep(clock, afterMs, signal)
+    const headers = { 'content-type': 'application/x-ndjson', 'retry-after': retryAfter }
+    return new Response(JSON.stringify(record(first)), { status, headers })
+  }
+
+  const hubs = index(['https://router.test'], { clock, fetch }, 'open')
+  const pauses: number[] = []
+  const search = async () => {
+    const providers = hubs.providers(cid, { onPause: (pauseMs) => pauses.push(Math.round(pauseMs / 1_000)) })
+    return (await clock.until(Array.fromAsync(providers))).length
+  }
+  return { search, askedSeconds, pauses }
+}
+
+test('a public router may search for 30 seconds', async () => {
+  assert.equal(await router(new VirtualClock(), [{ afterMs: 30_000 }]).search(), 1)
+})
+
+test('a busy router is asked again when it says, and the search reports the pause', async () => {
+  const clock = new VirtualClock()
+  const brief = router(clock, [{ status: 503, retryAfter: '2' }])
+  assert.deepEqual([await brief.search(), brief.askedSeconds], [1, [0, 2]])
+
+  const long = router(clock, [{ status: 429, retryAfter: '120' }])
+  assert.equal(await long.search(), 0)
+  await clock.advance(100_000)
+  assert.equal(await long.search(), 0)
+  await clock.advance(20_000)
+  assert.deepEqual([await long.search(), long.askedSeconds, long.pauses], [1, [0, 120], [120, 20]])
 })
 
 test('aborting a query rejects with the signal’s reason', async () => {

@@ -4,7 +4,6 @@
 import type { Connection, MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import * as multistream from '@libp2p/multistream-select'
-import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -19,6 +18,7 @@ import { NetError } from '../errors.ts'
 import { dialFailure } from '../failures.ts'
 import { socketOf } from '../libp2p/internals.ts'
 import { gatherReads } from '../libp2p/read-gathering.ts'
+import { plainTcp } from '../libp2p/tcp.ts'
 import { coalesceWrites } from '../libp2p/write-coalescing.ts'
 import { visit } from '../rendezvous/dial.ts'
 import { rendezvousLimits } from '../rendezvous/limits.ts'
@@ -129,7 +129,7 @@ async function dial(address: Multiaddr, signal: AbortSignal): Promise<Socket> {
   if (isWebSocket(address)) return await dialWebSocket(address, signal)
 
   const upgrader = { upgradeOutbound: async (socket: MultiaddrConnection) => socket } as unknown as Upgrader
-  const socket: Connection = await tcp()({ logger: defaultLogger() }).dial(address, { upgrader, signal })
+  const socket: Connection = await plainTcp({ logger: defaultLogger() }).dial(address, { upgrader, signal })
 
   const plain = gatherReads(coalesceWrites(socket as unknown as MultiaddrConnection))
   return Object.assign(plain, { end: () => void socketOf(plain).end() })

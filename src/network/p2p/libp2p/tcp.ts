@@ -12,6 +12,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable, linkedController } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { socketSettings } from '../../../base/outgoing.ts'
 import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
 import { tcpEndpoint } from '../addresses.ts'
@@ -19,7 +20,7 @@ import { admitting, HandshakeLimiter } from '../connections/limit.ts'
 import { SlowHandshakes } from '../connections/slow-handshakes.ts'
 import type { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
-import { networkLimits } from '../limits.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { dialOver } from './internals.ts'
 import { withFewerRoundTrips, withRole, withStartReport } from './upgraders.ts'
 
@@ -27,6 +28,12 @@ type Components = TCPComponents & { upgrader: Upgrader }
 
 // The overlap of IANA's dynamic port range and Linux's default ephemeral range.
 const ports = { first: 49_152, count: 11_848 }
+
+/** libp2p's own transport, with potluck's settings for outgoing connections. */
+export function plainTcp(components: TCPComponents): Transport {
+  const dialOpts = { noDelay: true, ...socketSettings(networkTimes.dialAddressMs) }
+  return tcp({ dialOpts })(components)
+}
 
 export class TcpTransport {
   readonly #random: Random
@@ -46,7 +53,7 @@ export class TcpTransport {
 
   /** Creates the transport that libp2p uses. */
   attach(components: Components): Transport {
-    const libp2pTcp = tcp()(components)
+    const libp2pTcp = plainTcp(components)
     this.#components = components
     this.#tcp = libp2pTcp
 

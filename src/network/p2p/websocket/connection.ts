@@ -1,5 +1,6 @@
 // Wraps a WebSocket as a connection, so that the door and libp2p treat it like a TCP socket. TLS proves nothing to
 // potluck: the Noise handshake runs inside it.
+
 import type { LookupFunction } from 'node:net'
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
 import { logger } from '@libp2p/logger'
@@ -8,8 +9,9 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { WebSocket } from 'ws'
 import { abortable } from '../../../base/abort.ts'
+import { socketSettings } from '../../../base/outgoing.ts'
 import { NetError } from '../errors.ts'
-import { networkLimits } from '../limits.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
 import { webSocketEndpoint } from './address.ts'
 
 /**
@@ -96,7 +98,8 @@ export async function dialWebSocket(
   const url = `${scheme}://${urlHost}:${port}`
 
   const serverNameOptions = serverName ? { servername: serverName, headers: { host: serverName } } : {}
-  const socket = new WebSocket(url, { ...socketOptions, family, ...serverNameOptions, ...(lookup && { lookup }) })
+  const dialOptions = { ...socketSettings(networkTimes.dialAddressMs), family, ...(lookup && { lookup }) }
+  const socket = new WebSocket(url, { ...socketOptions, ...dialOptions, ...serverNameOptions })
 
   const opened = Promise.withResolvers<WebSocketConnection>()
   socket.once('open', () => opened.resolve(new WebSocketConnection(socket, address, 'outbound')))

@@ -2,10 +2,10 @@
 // argument of a program or a variable of its environment, and are never parsed as code.
 import { execFile } from 'node:child_process'
 import { codeOf } from '../../../base/errors.ts'
+import { socketSettings } from '../../../base/outgoing.ts'
 import { platform, windowsProgram } from '../../../base/platform.ts'
 import { version } from '../../home/version.ts'
 import type { Alert, AlertPorts, Delivered } from '../../node/observer.ts'
-import { alertLimits } from '../problems/limits.ts'
 import { networks } from './networks.ts'
 import { escapeMarkup, type Request, requestOf } from './requests.ts'
 
@@ -31,7 +31,7 @@ async function send(url: string, { method, headers, body }: Request, signal: Abo
     headers: { ...headers, 'user-agent': `potluck/${version}` },
     agent: false,
     signal,
-    autoSelectFamilyAttemptTimeout: alertLimits.connectMs,
+    ...socketSettings(),
   }
 
   const status = await new Promise<number>((resolve, reject) => {

@@ -76,11 +76,6 @@ export const alertLimits = {
   rememberedMs: dayMs,
   heartbeatMs: 5 * minuteMs,
   requestMs: 15_000,
-  /**
-   * The connect timeout for each address of a server but the last. Node.js would give up after half a second, which is
-   * too short on a saturated uplink.
-   */
-  connectMs: 4_000,
   /** An alert is shown again at this interval while nobody is at the desktop. */
   unseenMs: 2 * minuteMs,
   retry: { firstMs: 1_000, mostMs: 10 * minuteMs },
