@@ -36,6 +36,7 @@ interface MaintenanceDeps {
   files: SpreadFiles
   garbage: GarbageEstimate
   linksOf: LinksOf
+  isChunkOf: CollectDeps['isChunkOf']
   oldestLease: () => number | undefined
   /** Aborted when the store closes. */
   closing: AbortSignal
@@ -149,8 +150,8 @@ export class StoreMaintenance {
   }
 
   #collectDeps(): Omit<CollectDeps, 'count'> & { loose: LooseBlocks; files: SpreadFiles } {
-    const { store, catalog, files, linksOf, oldestLease } = this.#deps
+    const { store, catalog, files, linksOf, isChunkOf, oldestLease } = this.#deps
     const { pins, aliases, loose, whole } = store
-    return { catalog, files, pins, aliases, loose, whole, reader: store, linksOf, oldestLease }
+    return { catalog, files, pins, aliases, loose, whole, reader: store, linksOf, isChunkOf, oldestLease }
   }
 }

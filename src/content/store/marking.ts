@@ -27,6 +27,14 @@ export interface MarkingDeps {
   reader: BlockReader
   linksOf: LinksOf
   aliases?: Pick<Aliases, 'get'>
+  /** True if a node shows that its child has no links, although the child's codec allows them. May throw. */
+  isChunkOf?: ((parent: Block, child: CID) => boolean) | undefined
+}
+
+/** A block to visit, and the node that links to it. */
+interface Visit {
+  cid: CID
+  parent?: Block
 }
 
 export class Marking {
@@ -73,17 +81,18 @@ export class Marking {
   async mark(root: Root, isHeld: boolean): Promise<boolean> {
     const flags = flagsOf({ isFull: !root.metadataOnly, isHeld })
     let isComplete = true
-    const toVisit = [root.cid]
+    const toVisit: Visit[] = [{ cid: root.cid }]
 
     while (toVisit.length > 0) {
-      const cid = toVisit.pop()!
+      const visit = toVisit.pop()!
+      const { cid } = visit
       this.#steps++
       if (this.#steps % storeLimits.collectBatchBlocks === 0) await this.#pause()
 
       // An encrypted block can be recreated from its plaintext (aliases.ts). Keep that instead, if the store has it.
       const plaintext = this.#deps.aliases?.get(cid)?.hidden
       if (plaintext) {
-        toVisit.push(plaintext)
+        toVisit.push({ cid: plaintext })
         if (this.#hasOwnBytes(plaintext)) continue
       }
 
@@ -98,7 +107,7 @@ export class Marking {
         // A named root may lack leaves.
         isComplete &&= root.isNamed || this.#isAvailable(cid)
       } else {
-        const isIntact = await this.#expand(cid, root, toVisit)
+        const isIntact = await this.#expand(visit, root, toVisit)
         isComplete &&= isIntact
       }
     }
@@ -123,7 +132,8 @@ export class Marking {
   }
 
   /** Queues the children of a node. Returns false if the node makes its root incomplete. */
-  async #expand(cid: CID, root: Root, toVisit: CID[]): Promise<boolean> {
+  async #expand(visit: Visit, root: Root, toVisit: Visit[]): Promise<boolean> {
+    const { cid } = visit
     const { catalog, reader } = this.#deps
     const { signal } = this.#options
     const key = cid.multihash.bytes
@@ -131,7 +141,7 @@ export class Marking {
     // A node on a disconnected disk is not available, but the catalog still lists it. It is not treated as absent, and
     // reading it fails below.
     const isKnown = this.#isAvailable(cid) || catalog.listed(key)
-    if (!isKnown) return this.#noteAbsent(key, root)
+    if (!isKnown) return this.#noteAbsent(visit, root)
 
     let block: Block
     try {
@@ -141,7 +151,7 @@ export class Marking {
 
       // The read found the node corrupt, and the store has dropped it.
       const wasDropped = codeOf(error) === 'CORRUPT' && !catalog.listed(key)
-      if (wasDropped) return this.#noteAbsent(key, root)
+      if (wasDropped) return this.#noteAbsent(visit, root)
 
       // The node's children are unknown, and the error may be temporary (such as too many open files). Protect all
       // blocks, so that this collection deletes nothing.
@@ -159,7 +169,7 @@ export class Marking {
     }
   }
 
-  #queueLinks(cid: CID, block: Block, root: Root, toVisit: CID[]): void {
+  #queueLinks(cid: CID, block: Block, root: Root, toVisit: Visit[]): void {
     const { linksOf } = this.#deps
     const skipRaw = root.metadataOnly === true
     // A private folder's plaintext is stored under *hidden* CIDs, which include a secret. The links in a node lack that
@@ -168,22 +178,35 @@ export class Marking {
 
     for (const link of linksOf(block, { skipRaw })) {
       if (skipRaw && link.code === codecs.raw) continue
-      toVisit.push(secret ? hide(link, secret) : link)
+      toVisit.push({ cid: secret ? hide(link, secret) : link, parent: block })
     }
   }
 
   /** Handles a node that the store does not have. Returns false if it was lost, which makes its root incomplete. */
-  #noteAbsent(key: Uint8Array, root: Root): boolean {
+  #noteAbsent(visit: Visit, root: Root): boolean {
     const { catalog } = this.#deps
+    const key = visit.cid.multihash.bytes
     const lostIn = catalog.lostIn(key)
     const wasNeverFetched = lostIn === undefined && root.isNamed
     if (wasNeverFetched) return true
+
+    // No block can be below a chunk of a file, so none needs protection.
+    if (this.#isChunk(visit)) return false
 
     // A pin was complete when it was made, so its node was lost even if there is no record of that: an older potluck
     // recorded no losses. Have the loss recorded now.
     if (lostIn === undefined) this.unrecordedLosses.set(textOf(key), key)
     this.protectedUpTo = Math.max(this.protectedUpTo, lostIn ?? catalog.generation)
     return false
+  }
+
+  #isChunk({ cid, parent }: Visit): boolean {
+    try {
+      return parent !== undefined && this.#deps.isChunkOf?.(parent, cid) === true
+    } catch {
+      // A malformed parent shows nothing, so its child is treated like any other node.
+      return false
+    }
   }
 
   async #pause(): Promise<void> {

@@ -34,7 +34,7 @@ import { Aliases } from './aliases.ts'
 import { type BlockFiles, DiskFiles, type DiskFilesDeps, makeBlocksDirectory } from './block-files.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
-import type { Collected, CollectOptions } from './collect.ts'
+import type { CollectDeps, Collected, CollectOptions } from './collect.ts'
 import { DiskChanges } from './disks/changes.ts'
 import { Disks } from './disks/disks.ts'
 import type { DiskHost } from './disks/host.ts'
@@ -68,7 +68,7 @@ import {
 import { WholeDags } from './whole-dags.ts'
 import { StoreWriter } from './writer.ts'
 
-export interface StoreDeps extends Pick<DiskFilesDeps, 'trySyncWithOneFlush'> {
+export interface StoreDeps extends Pick<DiskFilesDeps, 'trySyncWithOneFlush'>, Pick<CollectDeps, 'isChunkOf'> {
   clock: Clock
   random: Random
   log: Log
@@ -193,6 +193,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       files,
       garbage: this.#garbage,
       linksOf: deps.linksOf,
+      isChunkOf: deps.isChunkOf,
       oldestLease: () => this.#oldestLease(),
       closing: this.#closing.signal,
       log,

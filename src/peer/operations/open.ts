@@ -11,6 +11,7 @@ import { type AdjustableLog, type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
 import { trySyncWithOneFlush } from '../../content/files/system/many-files.ts'
+import { isChunkOf } from '../../content/files/unixfs/chunk-links.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { WrittenPieces } from '../../content/files/write/written-pieces.ts'
 import { openStore } from '../../content/store/open.ts'
@@ -77,7 +78,7 @@ export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
   const wasUsed = showsEarlierUse(home)
   await makeReserve({ home, random })
   const oldCatalog = await shrinkCatalog({ log, space: () => home.space() }, home.path)
-  const storeDeps = { ...deps, trySyncWithOneFlush }
+  const storeDeps = { ...deps, isChunkOf, trySyncWithOneFlush }
   const store = scope.use(await withReserve(home, () => openStore(storeDeps, { directory: home.path, wasUsed })))
 
   scope.defer(home.guard(() => store.requireHome()))
