@@ -67,6 +67,8 @@ export interface RootEdit {
   root: CID | undefined
   /** Keeps only the blocks that can have links, and none of the raw blocks that hold file data. */
   metadataOnly?: boolean | undefined
+  /** For a pin: its new label. Without one it keeps the label that it has. */
+  label?: string | undefined
 }
 
 /** An atomic change of roots and table rows: all of it becomes durable, or none. */

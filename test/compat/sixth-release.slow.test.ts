@@ -177,7 +177,9 @@ async function ticketAndFollow() {
 }
 
 async function openPeer() {
-  const settings = { network: 'open', bootstrap: [] }
+  // With a peer to connect to, the earlier release notes that it has yet to meet a cluster.
+  await using hub = await openPresent('open-hub', { network: 'open' })
+  const settings = { network: 'open', bootstrap: hub.identity().addresses }
   await writeTree(at('site'), { 'index.html': 'welcome', 'large.txt': 'x'.repeat(2_000_000) })
 
   await using earlier = await openOld('open', settings)
@@ -196,6 +198,21 @@ async function openPeer() {
 
   await peer.pinRemove(note.cid)
   assert.deepEqual(await pinnedCids(), [site.cid])
+
+  await peer.names.set('home', site.cid, { ifVersion: 'none' })
+  const labeled = await peer.add(Buffer.from('labeled'), { label: 'new' })
+  await peer.keys.create('app')
+  await peer.close()
+
+  // The earlier release still opens it, and a pin that it removes takes its label along.
+  await using again = await openOld('open', settings)
+  assert.equal((await again.status(site.cid)).state, 'held')
+  await again.pinRemove(labeled.cid)
+  await again.close()
+
+  await using last = await openPresent('open', settings)
+  assert.equal(await text(last.cat('home/index.html')), 'welcome')
+  await assert.rejects(last.stat('new'), { code: 'REF_NOT_FOUND' })
 }
 
 async function freePort(): Promise<number> {

@@ -52,6 +52,7 @@ export interface Parts extends Context {
   history: CustodyHistory
   kept: KeptCopies
   pool: Pool
+  passed: ProvenTime
   workers: Worker[]
 }
 

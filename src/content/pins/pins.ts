@@ -72,7 +72,7 @@ export class Pins implements AsyncDisposable {
   /** Custody: the removed content that holders keep as protection against writers that are not admins. */
   readonly history: CustodyHistory
   /** Measures time so that a clock jump cannot make versions, the trash, custody or locks expire early. */
-  readonly passed: PassedTime
+  readonly passed: PassedTime & Worker
   /** The background work of coordinating, holding and auditing. The caller must run these. */
   readonly workers: Worker[]
   readonly #parts: Parts
@@ -115,7 +115,8 @@ export class Pins implements AsyncDisposable {
       const repinned = holdings.repinned(key)
       const versions = repinned ?? roots.versionsOf?.(cid) ?? [cid]
       const sizeBytes = await this.#parts.measure(cid, { signal })
-      for (const version of versions) await this.pin(version, { sizeBytes, signal })
+      const label = roots.labelOf?.(cid)
+      for (const version of versions) await this.pin(version, { sizeBytes, label, signal })
 
       if (repinned) await holdings.forgetRepinned(key)
     })

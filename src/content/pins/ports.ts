@@ -29,7 +29,7 @@ import type {
   TransactionalTable,
 } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
-import type { NamedRoots, RootsChange } from '../../core/roots.ts'
+import type { NamedRoots, RootEdit, RootsChange } from '../../core/roots.ts'
 import type { TypeOf } from '../../core/shapes.ts'
 import type { Tally } from '../../core/summary/tally.ts'
 import type { Backlog, Cause, doubt, onOneSite, orphan, ruled } from './messages.ts'
@@ -101,12 +101,14 @@ export interface Roots {
   has(cid: CID): boolean
   /** The CIDs under which a root was added: two if it was added under both versions, with `keepsOtherVersion`. */
   versionsOf?(cid: CID): CID[]
+  /** The label that a root was given while it was not a cluster's pin. */
+  labelOf?(cid: CID): string | undefined
   /** All roots, in no particular order. */
   list(): Iterable<CID>
   /**
    * Durable when it resolves; the blocks must be held by a lease until then. `change` is part of the same transaction.
    */
-  add(cid: CID, change?: RootsChange): Promise<void>
+  add(cid: CID, change?: RootsChange & Pick<RootEdit, 'label'>): Promise<void>
   /** Returns false if `cid` was not a root. Durable when it resolves. */
   remove(cid: CID, change: RootsChange): Promise<boolean>
 }

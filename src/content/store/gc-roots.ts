@@ -14,6 +14,7 @@ import { type Guard, NamedRoots, type Reason, type RootEdit, type RootsChange } 
 import type { Catalog } from './catalog.ts'
 import { type ExistingRoot, isNamedRoot, keepsContent, logEventsOf, requirePermitted } from './gc-root-releases.ts'
 import { encodePin, firstPinKey, keyOf, kinds, namedRootPrefix, type Pin, parsePin } from './gc-root-rows.ts'
+import { PinLabels } from './pin-labels.ts'
 import { CatalogTable } from './table.ts'
 
 /** A pin or a named root, as garbage collection sees it. */
@@ -35,11 +36,13 @@ export class GcRoots extends NamedRoots {
   /** The named roots set since the last call of `takeLate`. A running garbage collection may have missed them. */
   readonly #lateRoots = new Map<string, Root>()
   readonly #guards = new Set<Guard>()
+  readonly #labels: PinLabels
 
   constructor(deps: { catalog: Catalog; clock: Clock; log: Log }) {
     super()
     this.#catalog = deps.catalog
     this.#clock = deps.clock
+    this.#labels = new PinLabels(new CatalogTable(deps.catalog, 'pin-labels'))
     this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock, deps.log)
   }
 
@@ -59,6 +62,15 @@ export class GcRoots extends NamedRoots {
   get(cid: CID): Pin | undefined {
     const value = this.#catalog.pins.get(keyOf(cid))
     return value && parsePin(value)
+  }
+
+  labelOf(cid: CID): string | undefined {
+    return this.#labels.of(cid)
+  }
+
+  /** The pins that have a label, in no particular order. */
+  withLabel(label: string): Pin[] {
+    return Array.from(this.#labels.with(label)).flatMap((cid) => this.get(cid) ?? [])
   }
 
   get count(): number {
@@ -157,8 +169,14 @@ export class GcRoots extends NamedRoots {
   }
 
   /** Within a transaction: sets or removes one root. */
-  #apply({ name, root, metadataOnly }: RootEdit, { keepsOtherVersion }: Pick<RootsChange, 'keepsOtherVersion'>): void {
+  #apply(edit: RootEdit, { keepsOtherVersion }: Pick<RootsChange, 'keepsOtherVersion'>): void {
+    const { name, root, metadataOnly, label } = edit
     const { pins } = this.#catalog
+
+    // A label ends with its pin.
+    const changesLabel = root === undefined || label !== undefined
+    if (changesLabel && !isNamedRoot(name)) this.#labels.set(name, root && label)
+
     if (!root) {
       void pins.remove(keyOf(name))
       return

@@ -1,5 +1,5 @@
-// Access control for the gateway. Content of an open network is public. In a private network the gateway serves content
-// (apart from links) only to this machine, and to no web page but the gateway's own: another site must not learn what
+// Access control for the gateway. Content of an open network is public, but a peer's names and labels are not. In a
+// private network the gateway serves content (apart from links) only to this machine, and to no web page but the gateway's own: another site must not learn what
 // the cluster stores by fetching or embedding it. Such a gateway also refuses host names other than loopback, which
 // prevents DNS rebinding. Pure.
 import * as commands from '../../advice/commands.ts'
@@ -32,6 +32,11 @@ const loopbackHost = /^(127\.0\.0\.1|([a-z0-9.-]+\.ip[fn]s\.)?localhost|\[::1\])
 /** Headers that reverse proxies add. */
 const forwardingHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via']
 
+const ownNames: Refusal = {
+  status: 403,
+  why: "names and labels are known only on this machine, and require this peer's API token; others use /ipfs/ or /ipns/",
+}
+
 /** Whether the gateway serves content by CID, at least to this machine. Otherwise it serves only links. */
 export function showsContent({ network, host }: Pick<Listener, 'network' | 'host'>): boolean {
   return network === 'open' || loopbackListener.test(host)
@@ -39,9 +44,9 @@ export function showsContent({ network, host }: Pick<Listener, 'network' | 'host
 
 /** Returns why the request is refused, or undefined if it is allowed. */
 export function refusalOf(asker: Requester, { network, host: listener }: Listener, kind: Kind): Refusal | undefined {
-  if (network === 'open') return undefined
-
   const { address, host, headers, hasToken } = asker
+  if (network === 'open') return kind === 'name' && !hasToken ? ownNames : undefined
+
   const refused = (why: string): Refusal => ({ status: 403, why: `the gateway of a private network ${why}` })
 
   if (!showsContent({ network, host: listener }))

@@ -10,6 +10,7 @@ import type { RoutingIndex } from '../../core/routing-index.ts'
 import { times } from '../../core/times.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import type { Reading } from '../../peer/operations/reading.ts'
+import type { NameResolvers } from '../../peer/operations/refs.ts'
 import { hasToken } from '../http/listen.ts'
 import { isLoopbackClient as isThisMachine } from '../http/request-rate.ts'
 import { type Listener, refusalOf } from './access.ts'
@@ -36,7 +37,7 @@ export interface GatewayCaches {
 }
 
 export interface AnswerOptions extends Listener {
-  /** The API token. A private network requires it for `/ipns/` and `/name/` paths. */
+  /** The API token. It is required for `/name/` paths, and in a private network for `/ipns/` too. */
   token: string
   /** In an open network: false for a root that is withheld. Everything below any other root is public. */
   mayServe?: ((root: CID) => boolean) | undefined
@@ -113,7 +114,7 @@ async function serve(
   { request, signal, send }: PendingRequest,
 ): Promise<void> {
   const { kind, format } = asked
-  const isPublic = network === 'open'
+  const isPublic = network === 'open' && kind !== 'name'
 
   const redirect = redirectFor(asked, address)
   if (redirect) return await send(redirect)
@@ -126,10 +127,12 @@ async function serve(
   const ref = refOf(asked)
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
   const isAnonymous = !hasToken(request, token)
-  const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous }
+  // Other text than a CID would be tried as a name or a label, which only `/name/` may reveal.
+  const restrict = kind === 'name' ? undefined : onlyIpns
+  const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous, restrict }
 
   await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
-    if (isPublic && mayServe?.(resolved.root) === false)
+    if (network === 'open' && mayServe?.(resolved.root) === false)
       throw new Refused(404, 'this gateway serves only its public pins')
 
     const isHere = (cid: CID) => reading.isHere(cid)
@@ -141,6 +144,10 @@ async function serve(
     // `space` is set for content of a private folder, which browsers must not cache.
     await send(resolved.space ? unstored(reply) : reply)
   })
+}
+
+function onlyIpns({ ipns }: NameResolvers): NameResolvers {
+  return { ipns, names: { get: async () => ({ value: null }) } }
 }
 
 /** The reference to resolve: `NAME/PATH` for a name of the cluster, otherwise `/ipfs/CID/PATH` or `/ipns/NAME/PATH`. */

@@ -58,7 +58,7 @@ export class AccessKeys implements PeerKeys {
         const terms = await termsOf(this.#deps, name, { folders, readOnly, signal })
         const kind = kindOf({ readOnly, appendOnly, admin })
 
-        const { ledger, members } = this.#deps.needMember()
+        const { ledger, members } = this.#deps.needRecords()
         if (admin) requireRight(ledger, members.self, 'createAdminKey')
         requireRoom(await keyNames(this.#deps, { signal }), name)
 
@@ -79,7 +79,7 @@ export class AccessKeys implements PeerKeys {
     ...options
   }: UiOptions & { taken: string[] }): Promise<{ terms: KeyTerms; folderNames: string[] | null }> {
     return this.#deps.operations.run(options, async (signal) => {
-      const { ledger, members } = this.#deps.needMember()
+      const { ledger, members } = this.#deps.needRecords()
       if (ledger.roleOf(members.self) === 'storage')
         throw new CoreError('ROLE_REFUSED', 'this is a storage machine, and has no folders; pair with another machine')
 
@@ -141,7 +141,7 @@ export class AccessKeys implements PeerKeys {
 
   remove: PeerKeys['remove'] = (name, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      const { records, ledger, members } = this.#deps.needMember()
+      const { records, ledger, members } = this.#deps.needRecords()
       const entry = await findKey(this.#deps, name, { signal })
       if (entry.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
 
@@ -161,7 +161,7 @@ export class AccessKeys implements PeerKeys {
 
   /** The working keys that would end if this machine left, or another were forgotten. */
   async endingWith(peer: PeerId, options: Abortable): Promise<Concluded<EndingKey[]>> {
-    const { ledger, members } = this.#deps.needMember()
+    const { ledger, members } = this.#deps.needRecords()
     if (ledger.roleOf(members.self) === 'storage') return []
 
     // In a cluster that does not use roles, a machine that leaves keeps its access to private folders.
@@ -220,7 +220,7 @@ export class AccessKeys implements PeerKeys {
    * of which this machine has no record may be one of them.
    */
   async #mayBeOfFormerCluster(id: string, entry: Known | undefined): Promise<boolean> {
-    const { members } = this.#deps.needMember()
+    const { members } = this.#deps.needRecords()
     if (members.member(members.self)?.state === 'left') return true
     if (entry || !hasLeft(this.#deps.store)) return false
 

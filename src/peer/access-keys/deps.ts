@@ -1,4 +1,4 @@
-// The dependencies that the parts of `AccessKeys` share. `needMember` throws while this machine is in no cluster, so
+// The dependencies that the parts of `AccessKeys` share. `needRecords` throws while this peer can have no keys, so
 // each operation calls it again instead of keeping its result.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -9,7 +9,7 @@ import type { Operations } from '../operations/in-flight.ts'
 
 export interface AccessKeysDeps {
   operations: Operations
-  needMember: () => Components
+  needRecords: () => Components
   needFolders: () => AllFolders
   store: Pick<Store, 'table' | 'pins'>
   clock: Clock

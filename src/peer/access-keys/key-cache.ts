@@ -63,7 +63,7 @@ export class KeyCache {
   }
 
   #ofCurrentCluster(): Lru<string, CachedKey> {
-    const { records } = this.#deps.needMember()
+    const { records } = this.#deps.needRecords()
     const existing = this.#caches.get(records)
     if (existing) return existing
 

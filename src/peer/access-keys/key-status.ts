@@ -13,7 +13,7 @@ import { endings, type Grant, type KeyTerms, type Known, type Refusal, refusals,
 /** The key's grant, or why the key does not work here. */
 export function grantHere(deps: AccessKeysDeps, entry: Known): Grant | Refusal {
   const { key, maker } = entry
-  const { ledger, keys, envelopes, members } = deps.needMember()
+  const { ledger, keys, envelopes, members } = deps.needRecords()
   if (members.isForgotten(maker) || members.member(maker)?.state === 'left') return 'makerGone'
   if (ledger.roleOf(members.self) === 'storage') return 'storage'
 
@@ -60,12 +60,12 @@ export async function checkedInfoOf(deps: AccessKeysDeps, entry: Known, options:
 }
 
 export function folderNamesOf(deps: AccessKeysDeps, { folders }: KeyTerms): string[] | null {
-  const { keys } = deps.needMember()
+  const { keys } = deps.needRecords()
   return folders?.map((folder) => keys.nameOf(folder) ?? folder) ?? null
 }
 
 export function hasAnyMachineLostRights(deps: AccessKeysDeps): boolean {
-  const { ledger, members } = deps.needMember()
+  const { ledger, members } = deps.needRecords()
   if (members.formerPeers().length > 0) return true
   if (members.members().some(({ state }) => state === 'left')) return true
 

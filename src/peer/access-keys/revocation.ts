@@ -52,7 +52,7 @@ async function stillWorks(readGrant: ReadGrant): Promise<boolean> {
  */
 function onLeft(deps: AccessKeysDeps, listener: () => void): (() => void) | undefined {
   try {
-    const { members } = deps.needMember()
+    const { members } = deps.needRecords()
 
     return members.onChange(() => {
       if (members.member(members.self)?.state === 'left') listener()

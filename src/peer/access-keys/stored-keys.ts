@@ -33,7 +33,7 @@ import {
 
 /** Throws QUORUM_UNAVAILABLE. A key's removal is final, so a single member's word for it is enough. */
 export async function readKeyRecord(deps: AccessKeysDeps, id: string): Promise<Found> {
-  const read = await deps.needMember().records.get(keyPrefix + id)
+  const read = await deps.needRecords().records.get(keyPrefix + id)
   const found = acceptPartial(read)
   if (found.siblings.length > 0 || !(read instanceof Inconclusive)) return found
 
@@ -46,7 +46,7 @@ export async function readAllKeys(
   deps: AccessKeysDeps,
   { signal, isUrgent }: Pick<ListOptions, 'signal' | 'isUrgent'>,
 ): Promise<Concluded<FoundKey[]>> {
-  const pages = await Array.fromAsync(pagesBelow(deps.needMember().records, keyPrefix, { signal, isUrgent }))
+  const pages = await Array.fromAsync(pagesBelow(deps.needRecords().records, keyPrefix, { signal, isUrgent }))
   const found = joinReads(pages.map((page) => mapRead(page, ({ entries }) => entries)))
   return mapRead(found, (entries) => entries.flatMap((entry) => decodeKeyRecord(entry) ?? []))
 }
@@ -73,8 +73,8 @@ export async function termsOf(
   name: string,
   { folders, readOnly, signal }: { folders: readonly string[] | undefined; readOnly: boolean; signal: AbortSignal },
 ): Promise<KeyTerms> {
-  // On a machine that is not a member, fail with that error before checking the arguments.
-  deps.needMember()
+  // On a peer that can have no keys, fail with that error before checking the arguments.
+  deps.needRecords()
 
   if (typeof name !== 'string' || !isMachineName(name) || isKeyId(name))
     throw invalid(
@@ -95,7 +95,7 @@ export async function writeKey(
   secret = newSecret(deps.random),
   options: PutOptions = { context: 'none' },
 ): Promise<KeyInfo & { secret: string }> {
-  const { records, keys, envelopes, members } = deps.needMember()
+  const { records, keys, envelopes, members } = deps.needRecords()
 
   // Encrypt the secret in layers: for this machine if it is an admin key, and then with each private folder's key.
   let sealed: Uint8Array = Buffer.from(secret)

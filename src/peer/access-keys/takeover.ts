@@ -23,7 +23,7 @@ export async function keepKey(
   name: string,
   signal: AbortSignal,
 ): Promise<KeyInfo & { changed: boolean }> {
-  const { ledger, keys, envelopes, members } = deps.needMember()
+  const { ledger, keys, envelopes, members } = deps.needRecords()
   const entry = await findKey(deps, name, { signal })
   const { key, maker } = await withPlainIds(deps.needFolders, entry, { signal })
   if (!endingOf(deps, entry)) return { ...infoOf(deps, entry), changed: false }
@@ -63,7 +63,7 @@ export async function inheritKey(
   { id, from }: { id: string; from: PeerId },
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { records, ledger, members } = deps.needMember()
+  const { records, ledger, members } = deps.needRecords()
   const found = requireConclusive(await records.get(keyPrefix + id, { r: 'quorum', signal }))
   const entry = decodeKeyRecord(found)
   if (!entry || !mayBeKept(entry.key)) return false

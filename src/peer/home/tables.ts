@@ -5,3 +5,6 @@ export const clusterTables = { members: 'members', records: 'records', pins: 're
 
 /** The prefix of the vault's keys in the members table, and of its named roots. */
 export const vaultPrefix = 'vault/'
+
+/** Outside a cluster, the prefix of the named roots that keep content for the Pinning Service API. */
+export const requestRootPrefix = 'request/'

@@ -6,13 +6,12 @@
 //   a *named root* is separate from the user's ordinary pins.
 import { CID } from 'multiformats/cid'
 import type { Lease } from '../../core/ports.ts'
+import { requestRootPrefix } from '../home/tables.ts'
 import { clusterPins, holdersPossible, pinContent } from '../operations/pins.ts'
 import { refuseOnStorage } from '../operations/role-guard.ts'
 import type { RpcDeps } from './deps.ts'
 import { fetchFromOutside, peersAt } from './origins.ts'
 import type { ServiceRequest, Verdict } from './request-record.ts'
-
-const rootPrefix = 'request/'
 
 /** Fetches the content and keeps it. Idempotent. */
 export async function keepRequested(deps: RpcDeps, request: ServiceRequest, signal: AbortSignal): Promise<void> {
@@ -26,7 +25,7 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
   const pinningDeps = deps.pinning()
   const cluster = clusterPins(pinningDeps)
   if (!cluster) {
-    await deps.store.pins.keep(rootPrefix + request.id, root)
+    await deps.store.pins.keep(requestRootPrefix + request.id, root)
     return await online.components.announcer.announce(root)
   }
 
@@ -84,7 +83,7 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
   const local = deps.store.pins
   await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
 
-  const rootName = rootPrefix + id
+  const rootName = requestRootPrefix + id
   if (!local.kept(rootName)) return
   await local.release([rootName], { kind: 'withdrawn' })
 
@@ -92,7 +91,7 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
   const ordinaryPin = local.get(root)
   if (ordinaryPin) return
   const keepsSameContent = (name: string) => local.kept(name)?.toV1().equals(root.toV1())
-  if (local.names(rootPrefix).some(keepsSameContent)) return
+  if (local.names(requestRootPrefix).some(keepsSameContent)) return
 
   await deps.needOnline().components.announcer.withdraw(root)
 }
@@ -105,9 +104,10 @@ export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, 
   const root = CID.parse(pin.cid)
   const pinningDeps = deps.pinning()
 
-  const hasNamedRoot = deps.store.pins.kept(rootPrefix + id)
+  const hasNamedRoot = deps.store.pins.kept(requestRootPrefix + id)
   if (hasNamedRoot) {
-    if (deps.store.has(root)) return { status: 'pinned', details: 'one copy, on this machine' }
+    const missing = await pinningDeps.damagedPins.missingFrom(root, { signal })
+    if (!missing) return { status: 'pinned', details: 'one copy, on this machine' }
     return { status: 'failed', details: 'the copy on this machine is damaged' }
   }
 

@@ -13,6 +13,7 @@ import type { PinsDeps, PinsSettings, Roots } from '../../content/pins/ports.ts'
 import { Names } from '../../content/records/names.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Aliases } from '../../content/store/aliases.ts'
+import type { GcRoots } from '../../content/store/gc-roots.ts'
 import type { PendingWrites } from '../../core/pending-writes.ts'
 import type { BlockStore, Dht, FindProviders, HttpsGet, LinksOf, Table, TransactionalTable } from '../../core/ports.ts'
 import type { Envelopes } from '../../core/rights.ts'
@@ -24,12 +25,16 @@ import type { Ledger } from '../../network/rights/ledger.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import type { Ipns } from '../../network/routing/ipns.ts'
+import { isolatedPorts } from './alone.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { openFormerRights } from './former-rights.ts'
 import { openFetching, openPublishing } from './network-wiring.ts'
 import type { PublicPins } from './public-pins.ts'
 import { providing, announced as withAnnouncements } from './roots.ts'
 import { type StoragePorts, type Vault, type VaultDeps, VaultOpener } from './vault.ts'
+
+/** The store's own pins and their labels. */
+export type LocalPins = Pick<GcRoots, 'get' | 'labelOf' | 'withLabel'>
 
 export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   dht: Dht
@@ -43,6 +48,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   readable?: BlockStore
   /** The roots that the store protects from garbage collection. */
   roots: Roots
+  localPins?: LocalPins
   tables: ClusterPorts['tables'] & {
     members: TransactionalTable
     /** The CIDs that have been announced, and when. */
@@ -82,6 +88,8 @@ export interface Components extends AsyncDisposable {
   readonly announcer: Announcer
   /** Set in the open network if the store has a cluster's content, which must not be served. */
   readonly publicPins: PublicPins | undefined
+  /** True in the open network, where the records are this peer's alone and `members` is empty. */
+  readonly isAlone: boolean
   readonly findProviders: FindProviders
   /** `findProviders` without asking hubs. A hub answers queries with it, or two hubs would ask each other forever. */
   readonly findHere: FindProviders
@@ -105,6 +113,7 @@ export interface Components extends AsyncDisposable {
   readonly pins: Pins
   /** The store's roots. Adding or removing one also announces or withdraws it. */
   readonly roots: Roots
+  readonly localPins: LocalPins | undefined
   readonly names: Names
   readonly ipns: Ipns
   readonly loops: readonly WorkerLoop[]
@@ -117,7 +126,10 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const { network, signer, envelopes, store, formerTable, activity, clock, random, log } = ports
   await using scope = new Scope()
 
-  const cluster = scope.use(await openCluster(ports, settings))
+  // The records of a home directory that withholds a cluster's content are that cluster's, so it may not use them.
+  const isAlone = !settings.private && !ports.publicPins
+  const clusterPorts = settings.private ? ports : { ...ports, ...isolatedPorts(network) }
+  const cluster = scope.use(await openCluster(clusterPorts, { ...settings, isAlone }))
   const { members, ledger, circles, records } = cluster
 
   // The keys of private folders, and the views of the store that they allow.
@@ -142,10 +154,11 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
 
   const pinsDeps = pinsDepsOf(ports, cluster, { exchange, announcer, roots })
   const pins: Pins = scope.use(await openPins(ports.spoil?.(pinsDeps) ?? pinsDeps, settings))
-  const vault = scope.use(await VaultOpener.open(vaultDepsOf(ports, cluster, { exchange, sealed }), settings))
+  const vault = scope.use(await VaultOpener.open(vaultDepsOf(clusterPorts, cluster, { exchange, sealed }), settings))
 
-  // Replication would ask strangers for the cluster's blocks, and record the public pins as the cluster's.
-  const pinWorkers = ports.publicPins ? [] : pins.workers
+  // In the open network, replication would record the local pins as a cluster's, and ask strangers for a former
+  // cluster's blocks. Only the time is measured there, by which links expire.
+  const pinWorkers = settings.private ? pins.workers : [pins.passed]
   const ownLoops = runWorkers(scope, { clock, log, activity }, [...workers, ...pinWorkers, keys])
   const loops = [...ownLoops, ...cluster.loops]
 
@@ -155,6 +168,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     exchange,
     announcer,
     publicPins: ports.publicPins,
+    isAlone,
     findProviders,
     findHere,
     members,
@@ -173,6 +187,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     records,
     pins,
     roots,
+    localPins: ports.localPins,
     names,
     ipns,
     loops,

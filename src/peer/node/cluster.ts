@@ -20,6 +20,7 @@ import { type Members, type MembersDeps, type MembersOptions, openMembers } from
 import { Ledger } from '../../network/rights/ledger.ts'
 import { permitsReadable } from '../../network/rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../../network/rights/sync.ts'
+import { soleMembership } from './alone.ts'
 import { type Circle, openCircles } from './circles.ts'
 import { nodeLimits, nodeTimes } from './limits.ts'
 import { admissionByRole, followChanges, linksOf, restUnderOverload } from './membership-wiring.ts'
@@ -38,6 +39,8 @@ export interface ClusterOptions extends MembersOptions {
   /** How many members this peer must meet before it takes quorum operations, itself included. */
   expected?: number
   rowsInMemory?: number | undefined
+  /** This peer is in no cluster, and keeps records for itself alone. */
+  isAlone?: boolean
 }
 
 export interface ClusterComponents extends AsyncDisposable {
@@ -55,18 +58,22 @@ export interface ClusterComponents extends AsyncDisposable {
 /** Opens the members and the records, and starts their background work. */
 export async function openCluster(ports: ClusterPorts, options: ClusterOptions): Promise<ClusterComponents> {
   const { broadcast, signer, tables, activities, activity, clock, random, log } = ports
-  const { copies, isInvited, expected, rowsInMemory } = options
+  const { copies, isInvited, expected, rowsInMemory, isAlone, zone, capacity } = options
   await using scope = new Scope()
 
   const membershipParts = scope.use(await openMembership(ports, options))
   const { members, ledger, circles } = membershipParts
+
+  // A peer that is alone expects only itself, even if an earlier run has noted that it waits for a cluster.
+  const membership = isAlone ? soleMembership({ peer: members.self, zone, capacity }) : circles.readable.membership
+  const arrival = isAlone ? { isInvited: false, expected: 1 } : { isInvited, expected }
 
   const rules = ports.rules?.(realRules) ?? realRules
   const openReadableCircleCalls = callsAmong(ports, circles.readable)
   const recordsDeps = {
     table: tables.records,
     clusterTable: tables.members,
-    membership: circles.readable.membership,
+    membership,
     broadcast,
     openCalls: openReadableCircleCalls,
     signer,
@@ -79,7 +86,7 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
     random,
     log,
   }
-  const records = scope.use(await openRecords(recordsDeps, { copies, isInvited, expected, rowsInMemory }))
+  const records = scope.use(await openRecords(recordsDeps, { ...arrival, copies, rowsInMemory }))
 
   const loops = [...membershipParts.loops, ...runWorkers(scope, { clock, log, activity }, records.workers)]
   const closing = scope.move()

@@ -45,6 +45,7 @@ export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePo
     readable,
     linksOf,
     roots: removableOnFullDisk(rootsOf(store.pins), environment),
+    localPins: store.pins,
     https: publicHttps(),
     measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
     diskFreeBytes: space.diskFreeBytes,

@@ -25,6 +25,16 @@ export function requireMember<T extends Pick<Components, 'members'>>(components:
   return components
 }
 
+/** Whether this peer has names and access keys: as a member, or for itself alone in the open network. */
+export function hasRecords({ members, isAlone }: Pick<Components, 'members' | 'isAlone'>): boolean {
+  return isAlone || members.standing === 'member'
+}
+
+/** Throws NO_MEMBER unless this peer has names and access keys. */
+export function requireRecords<T extends Pick<Components, 'members' | 'isAlone'>>(components: T): T {
+  return components.isAlone ? components : requireMember(components)
+}
+
 /** Like `memberNamed`, but a PeerId also finds a machine that is admitted and has never connected. */
 export function admittedNamed({ members, ledger }: Components, names: MachineNames, given: string): PeerId {
   const [peer, ...others] = ledger.admitted().filter((admitted) => isIdSuffix(given, admitted))

@@ -12,7 +12,7 @@ import type { Announcer } from '../../network/routing/announcer.ts'
 import { nodeTimes } from './limits.ts'
 
 /** The pins of a store as `Roots`. Each pin keeps its whole DAG. */
-export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
+export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'list' | 'change'>): Roots {
   return {
     has: (cid) => pins.get(cid) !== undefined,
     versionsOf(cid) {
@@ -20,11 +20,12 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
       if (!pin) return []
       return pin.hasBothVersions ? [cid.toV0(), cid.toV1()] : [pin.cid]
     },
+    labelOf: (cid) => pins.labelOf(cid),
     *list() {
       for (const { cid } of pins.list()) yield cid
     },
-    add: (cid, { edits, ...change } = { edits: [], reason: superseded }) =>
-      pins.change({ ...change, edits: [{ name: cid, root: cid }, ...edits] }),
+    add: (cid, { edits, label, ...change } = { edits: [], reason: superseded }) =>
+      pins.change({ ...change, edits: [{ name: cid, root: cid, label }, ...edits] }),
     async remove(cid, { edits, ...change }) {
       const wasKept = pins.get(cid) !== undefined
       await pins.change({ ...change, edits: [{ name: cid, root: undefined }, ...edits] })
@@ -38,6 +39,7 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
   return {
     has: (cid) => roots.has(cid),
     versionsOf: (cid) => roots.versionsOf?.(cid) ?? [cid],
+    labelOf: (cid) => roots.labelOf?.(cid),
     list: () => roots.list(),
     async add(cid, change) {
       await roots.add(cid, change)

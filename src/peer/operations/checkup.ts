@@ -10,6 +10,7 @@ import { presenceFacts } from '../health/presence/facts.ts'
 import type { Monitor } from '../health/problems/monitor.ts'
 import { passedCheck } from '../health/safety.ts'
 import { mountLine } from '../mounts/text.ts'
+import { hasRecords } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
 import { nameChecks } from './name-keeping.ts'
 import { type OwnFacts, workerStatuses } from './status.ts'
@@ -51,10 +52,11 @@ export async function* checkup(
   const rendezvous = rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline })
   if (rendezvous) yield rendezvous
 
-  const { members, ledger, names, records, roots } = online.components
-  if (members.standing !== 'member') return
+  const { members, ledger, names, records, roots, isAlone } = online.components
+  const hasNames = hasRecords(online.components) && ledger.roleOf(members.self) !== 'storage'
+  if (hasNames) yield* await nameChecks({ names, records, roots, isAlone, clock }, options)
 
-  if (ledger.roleOf(members.self) !== 'storage') yield* await nameChecks({ names, records, roots, clock }, options)
+  if (members.standing !== 'member') return
 
   // This machine says that it is often off, but the cluster does not treat it so.
   const isPresenceIgnored =

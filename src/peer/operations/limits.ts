@@ -13,6 +13,8 @@ export const operationLimits = {
   nameTargetsAtOnce: 16,
   /** The names without a pin that `doctor` lists. It counts the others. */
   namesListedMax: 100,
+  /** The local pins that the error for an ambiguous label lists. */
+  labelMatchesMax: 8,
 } as const
 
 export const operationTimes = {

@@ -18,7 +18,11 @@ interface LocalPinsDeps {
 }
 
 /** Adds a root to the local store. When this peer next runs as a member, it turns the root into a cluster pin. */
-export async function pinLocally(pinning: LocalPinsDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
+export async function pinLocally(
+  pinning: LocalPinsDeps,
+  cid: CID,
+  { writer, label }: Pick<PinOptions, 'writer' | 'label'>,
+): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
 
   // The root may exist already, as this peer's copy of a cluster pin, and would be released when that pin ends. A
@@ -28,7 +32,7 @@ export async function pinLocally(pinning: LocalPinsDeps, cid: CID, writer: PinOp
   const rows = table.prepare([{ delete: registeredRow }, ...repinned])
 
   // The rows are written in the same transaction as the root. No other root changes, so `edits` is empty.
-  await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true })
+  await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, label, keepsOtherVersion: true })
 }
 
 /**

@@ -16,7 +16,7 @@ import { failedCheck, passedCheck } from '../health/safety.ts'
 import type { Components } from '../node/assemble.ts'
 import { operationLimits, operationTimes } from './limits.ts'
 
-export interface KeepingDeps extends Pick<Components, 'records' | 'roots' | 'names'> {
+export interface KeepingDeps extends Pick<Components, 'records' | 'roots' | 'names' | 'isAlone'> {
   clock: Clock
 }
 
@@ -38,8 +38,9 @@ async function keepingOf(deps: KeepingDeps, root: CID, options: Abortable): Prom
   return keeping === 'unpinned' && read instanceof Inconclusive ? 'unknown' : keeping
 }
 
-function keepingBy({ roots }: KeepingDeps, root: CID, record: Found): Keeping {
-  const pin = pinOf(record)
+function keepingBy({ roots, isAlone }: KeepingDeps, root: CID, record: Found): Keeping {
+  // In the open network, the records of pins are left over from a private one, and keep nothing.
+  const pin = isAlone ? undefined : pinOf(record)
   // Content that was pinned while no peer ran has a root here before it has a record.
   if (!pin) return roots.has(root) ? 'pinned' : 'unpinned'
   if (isWanted(pin)) return 'pinned'
@@ -65,16 +66,29 @@ function troubleOf(root: CID, keeping: Exclude<Keeping, 'pinned'>): { what: stri
   return troubles[keeping]
 }
 
-/** The warning for a name that was set to this value. Empty if a pin keeps the content, or if the value is other text. */
+/** What the user should know about a name that was set to this value. */
 export async function noteOnValue(deps: KeepingDeps, value: string, options: Abortable): Promise<{ note?: string }> {
+  const notes: string[] = []
+
+  const warning = await warningOn(deps, value, options)
+  if (warning) notes.push(warning)
+
+  if (deps.isAlone)
+    notes.push(`this name is known only on this machine; '${commands.namePublish()}' gives others an IPNS name`)
+
+  return notes.length > 0 ? { note: notes.join('; ') } : {}
+}
+
+/** Undefined if a pin keeps the content, or if the value is other text. */
+async function warningOn(deps: KeepingDeps, value: string, options: Abortable): Promise<string | undefined> {
   const root = targetOf(value)
-  if (!root) return {}
+  if (!root) return undefined
 
   const keeping = await keepingOf(deps, root, options)
-  if (keeping === 'pinned') return {}
+  if (keeping === 'pinned') return undefined
 
   const { what, mend } = troubleOf(root, keeping)
-  return { note: `${what}; ${mend}` }
+  return `${what}; ${mend}`
 }
 
 interface Target {
@@ -119,11 +133,17 @@ async function doubtfulTargets(deps: KeepingDeps, { signal }: Abortable) {
   for await (const { name, value, conflicts } of names) {
     for (const text of new Set([value, ...conflicts])) {
       const root = text === null ? undefined : targetOf(text)
-      const pin = root && pinOf(deps.records.peek(pinKey(root)))
-      if (root && !(pin && isWanted(pin))) targets.push({ name, root })
+      if (root && !isSurelyPinned(deps, root)) targets.push({ name, root })
     }
   }
   return { targets, isPartial }
+}
+
+function isSurelyPinned({ records, roots, isAlone }: KeepingDeps, root: CID): boolean {
+  if (isAlone) return roots.has(root)
+
+  const pin = pinOf(records.peek(pinKey(root)))
+  return pin !== undefined && isWanted(pin)
 }
 
 function shortened(failed: CheckResult[]): CheckResult[] {

@@ -1,5 +1,5 @@
-// The operations on names, which are aborted when the peer stops. The cluster's names are available only to its
-// members; IPNS works on any peer with a DHT, also in the open network.
+// The operations on names, which are aborted when the peer stops. A cluster's names are available only to its
+// members, and those of a peer in the open network only to that peer. IPNS works on any peer with a DHT.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -14,10 +14,11 @@ import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { ipnsInfo } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
-import { requireMember } from '../node/membership.ts'
+import { hasRecords, requireMember, requireRecords } from '../node/membership.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from './in-flight.ts'
+import { localPinsLabeled } from './local-labels.ts'
 import { noteOnValue } from './name-keeping.ts'
 import { type NameResolvers, publishable } from './refs.ts'
 
@@ -27,7 +28,10 @@ export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   /** True if the peer runs in the open network. */
   isOpen: () => boolean
   /** Throws NO_PEER while the peer is offline. */
-  needOnline: () => Pick<Components, 'names' | 'ipns' | 'members' | 'records' | 'roots'>
+  needOnline: () => Pick<
+    Components,
+    'names' | 'ipns' | 'members' | 'isAlone' | 'records' | 'roots' | 'pins' | 'localPins'
+  >
 }
 
 type IpnsMethod = 'publish' | 'resolve'
@@ -57,18 +61,18 @@ function ipnsMethods({ operations, needOnline, isOpen }: NamesDeps): Pick<PeerNa
 }
 
 function clusterNameMethods({ operations, needOnline, follow, clock, log }: NamesDeps): Omit<PeerNames, IpnsMethod> {
-  const needNames = () => requireMember(needOnline()).names
+  const needNames = () => requireRecords(needOnline()).names
 
   return {
     get: (name, options = {}) =>
       operations.run(options, (signal) => needNames().get(name, { ...definedOnly(options), signal })),
     set: (name, value, options = {}) =>
       operations.run(options, async (signal) => {
-        const { names, records, roots } = requireMember(needOnline())
+        const { names, records, roots, isAlone } = requireRecords(needOnline())
         const written = await names.set(name, value, { ...definedOnly(options), signal })
 
         // After the write: from then on, the pin cannot be removed without `force`.
-        return { ...written, ...(await noteOnValue({ names, records, roots, clock }, value, { signal })) }
+        return { ...written, ...(await noteOnValue({ names, records, roots, isAlone, clock }, value, { signal })) }
       }),
     remove: (name, options = {}) =>
       operations.run(options, (signal) => needNames().remove(name, { ...definedOnly(options), signal })),
@@ -86,7 +90,7 @@ function clusterNameMethods({ operations, needOnline, follow, clock, log }: Name
 
     watch: (prefix = '', options = {}) =>
       operations.stream(options, (signal) => {
-        // Throw now if this peer is offline or not a member.
+        // Throw now if this peer is offline or has no names.
         needNames()
 
         const followRecords: Parameters<typeof watchNames>[0]['follow'] = (attach) =>
@@ -103,9 +107,9 @@ function clusterNameMethods({ operations, needOnline, follow, clock, log }: Name
   }
 }
 
-/** The resolvers for the names in a REF. Looking up a cluster name throws NO_MEMBER on a non-member. */
+/** The resolvers for the names in a REF. Looking up a name throws NO_MEMBER on a peer that has none. */
 export function resolversOf(
-  components: Pick<Components, 'names' | 'ipns' | 'members'> & Partial<Pick<Components, 'pins'>>,
+  components: Pick<Components, 'names' | 'ipns' | 'members' | 'isAlone' | 'pins' | 'localPins'>,
   folders?: Pick<AllFolders, 'unixfsRoot'>,
 ): NameResolvers {
   return {
@@ -117,10 +121,10 @@ export function resolversOf(
         throw error
       }),
     async pinsLabeled(label, options) {
-      if (components.members.standing !== 'member') return []
-      return (await components.pins?.findByLabel(label, options)) ?? []
+      if (components.members.standing !== 'member') return await localPinsLabeled(components, label, options)
+      return await components.pins.findByLabel(label, options)
     },
-    names: { get: (name, options) => requireMember(components).names.get(name, options) },
+    names: { get: (name, options) => requireRecords(components).names.get(name, options) },
     ipns: components.ipns,
   }
 }
@@ -138,13 +142,13 @@ export function localResolvers(
 
 /** Throws STILL_NAMED if a name points at this content, or at a path inside it, and QUORUM_UNAVAILABLE if one may. */
 export async function requireUnnamed(
-  { members, names }: Pick<Components, 'members' | 'names'>,
+  components: Pick<Components, 'members' | 'isAlone' | 'names'>,
   cid: CID,
   options: Abortable,
 ): Promise<void> {
-  if (members.standing !== 'member') return
+  if (!hasRecords(components)) return
 
-  const name = await names.pointingAt(cid, options).catch((cause: unknown) => {
+  const name = await components.names.pointingAt(cid, options).catch((cause: unknown) => {
     if (!isUnanswered(cause)) throw cause
     const why = `${cid} is kept, because a name may point to it (--force skips this check): ${sentenceOf(cause)}`
     throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })

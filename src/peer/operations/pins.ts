@@ -31,6 +31,8 @@ import { lostFilesOfPin } from '../health/lost.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
+import { type DamagedPins, repairAdvice } from './damaged-pins.ts'
+import { localLabelOf } from './local-labels.ts'
 import { otherLocalVersion, pinLocally, removeLocalRoot, rootsIn, unpinOneVersion } from './local-pins.ts'
 import { missingCopiesNote } from './missing-copies.ts'
 import { overruledNote } from './pin-notes.ts'
@@ -39,7 +41,8 @@ import { requireWithin, type SizeLimit } from './size-limit.ts'
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole'>
   sizes: DagSizes
-  components: Pick<Components, 'members' | 'pins' | 'roots' | 'exchange'> | undefined
+  damagedPins: DamagedPins
+  components: Pick<Components, 'members' | 'isAlone' | 'records' | 'pins' | 'roots' | 'exchange'> | undefined
   clock: Clock
   /** The default number of copies of a pin. */
   copies: number
@@ -121,7 +124,7 @@ export async function pinContent(
   requireWithin(request, estimate.dagBytes)
 
   if (!pins) {
-    await pinLocally(pinning, cid, options.writer)
+    await pinLocally(pinning, cid, { writer: options.writer, label: labelOf(request.label) })
 
     const members = pinning.components?.members
     if (members?.standing !== 'forgotten') return localInfo(pinning, cid)
@@ -139,7 +142,7 @@ export async function pinContent(
 
 function clusterPinOptions(request: PinRequestOptions, { dagBytes: sizeBytes, base }: DagEstimate) {
   const { copies, expiresMs, offload } = request
-  const label = request.label === undefined ? undefined : labelOf(request.label)
+  const label = labelOf(request.label)
 
   // A large pin may take over the holders of the pin that it replaces, which may have many of its blocks already.
   const isLarge = sizeBytes > limits.smallPinBytesMax
@@ -200,8 +203,8 @@ export function defaultLabelOf(ref: string): string | undefined {
 }
 
 /** Truncates a name to the longest label that a pin may have. The cut may split a character, which is then replaced. */
-function labelOf(name: string): string | undefined {
-  return name.toWellFormed().slice(0, limits.pinLabelCharactersMax).toWellFormed() || undefined
+function labelOf(name: string | undefined): string | undefined {
+  return name?.toWellFormed().slice(0, limits.pinLabelCharactersMax).toWellFormed() || undefined
 }
 
 function isWaiting({ wait, offload }: PinRequestOptions): boolean {
@@ -357,7 +360,7 @@ export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortab
   const isLocalPin = rootsIn(pinning).has(cid) && !(await pins?.isRemoved(cid, options))
   if (!isLocalPin) throw notPinned(cid)
 
-  return localInfo(pinning, cid)
+  return localInfo(pinning, cid, await pinning.damagedPins.missingFrom(cid, options))
 }
 
 /** The fields about the pin in the result of `add`. */
@@ -390,6 +393,9 @@ export async function* listPins(
     yield status
   }
 
+  // One check of all pins walks the DAGs that they share only once.
+  if (!clusterPins(pinning)) await pinning.damagedPins.all(options)
+
   for (const { cid, addedMs } of pinning.store.pins.list()) {
     if (listedCids.has(cid.toV1().bytes)) continue
 
@@ -399,7 +405,9 @@ export async function* listPins(
 
     const isRemoved = await clusterPins(pinning)?.isRemoved(cid, options)
     // The root may have been released since the listing began.
-    if (!isRemoved && rootsIn(pinning).has(cid)) yield localInfo(pinning, cid)
+    if (isRemoved || !rootsIn(pinning).has(cid)) continue
+
+    yield localInfo(pinning, cid, await pinning.damagedPins.missingFrom(cid, options))
   }
 }
 
@@ -408,16 +416,18 @@ export function clusterPins({ components }: PinningDeps): Pins | undefined {
   return components?.members.standing === 'member' ? components.pins : undefined
 }
 
-function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
-  const isHere = pinning.store.has(cid)
+/** `missing` is a block that the pin lacks. */
+function localInfo(pinning: PinningDeps, cid: CID, missing?: CID): PinInfo {
+  const isHere = missing === undefined
   const holders = isHere && pinning.components ? [pinning.components.members.self] : []
-  const why = whyOnlyLocal(pinning, cid)
+  const why = missing ? `block ${missing} is missing; ${repairAdvice(cid)}` : whyOnlyLocal(pinning, cid)
   const otherVersion = otherLocalVersion(pinning, cid)
 
   return {
     ...noClusterCopies,
     cid: cid.toString(),
     ...(otherVersion && { alsoAs: otherVersion.toString() }),
+    ...localLabelOf(pinning.store.pins, pinning.components, cid),
     copies: 1,
     held: isHere ? 1 : 0,
     holders,

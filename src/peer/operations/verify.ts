@@ -1,11 +1,23 @@
 // `potluck verify`: reads every block of the store, and starts a repair if it finds damage and the peer is online. A
-// run that finds no damage clears the reported problem about corrupted blocks.
+// run that finds no damage clears the reported problem about corrupted blocks. Nobody repairs local pins, so a block
+// that one of them lacks is a problem too.
+import type { CID } from 'multiformats/cid'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Verified } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { textOf } from '../../base/bytes.ts'
+import type { Problem } from '../../content/store/verify.ts'
+import { counted } from '../../core/units.ts'
+import { type DamagedPin, repairAdvice } from './damaged-pins.ts'
+import { clusterPins, type PinningDeps } from './pins.ts'
 import type { OwnFacts } from './status.ts'
 
+interface VerifyDeps extends Pick<OwnFacts, 'store' | 'online' | 'monitor'> {
+  pinning: PinningDeps
+}
+
 export async function verifyStore(
-  { store, online, monitor }: Pick<OwnFacts, 'store' | 'online' | 'monitor'>,
+  { store, online, monitor, pinning }: VerifyDeps,
   options: LongOptions,
 ): Promise<Verified> {
   const { blocks, bytes, problems } = await store.verify({ signal: options.signal, onProgress: options.onProgress })
@@ -13,5 +25,31 @@ export async function verifyStore(
   if (problems.length === 0) monitor.verified()
   else await Promise.all([online?.components.pins.repair(), online?.components.vault()?.pins.repair()])
 
-  return { blocks, bytes, problems: problems.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
+  const all = withDamagedPins(problems, await damagedLocalPins(pinning, options))
+  return { blocks, bytes, problems: all.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
+}
+
+async function damagedLocalPins(pinning: PinningDeps, { signal }: Abortable): Promise<DamagedPin[]> {
+  if (clusterPins(pinning)) return []
+
+  // Check even without a known loss: a release before 0.7.0 may have forgotten it.
+  await pinning.damagedPins.suspect()
+  return await pinning.damagedPins.all({ signal })
+}
+
+/** One problem for each block, which also names the pins that lack it. */
+function withDamagedPins(problems: readonly Problem[], pins: readonly DamagedPin[]): Problem[] {
+  const keyOf = (cid: CID): string => textOf(cid.multihash.bytes)
+  const byBlock = new Map(problems.map((problem) => [keyOf(problem.cid), problem]))
+
+  for (const [key, [first, ...others]] of Map.groupBy(pins, ({ missing }) => keyOf(missing))) {
+    const { root, missing } = first!
+    const { cid, problem } = byBlock.get(key) ?? { cid: missing, problem: 'the block is missing' }
+    const which =
+      others.length === 0 ? `the pin ${root} is` : `the pin ${root} and ${counted(others.length, 'other')} are`
+
+    byBlock.set(key, { cid, problem: `${problem}; ${which} incomplete: ${repairAdvice(root)}` })
+  }
+
+  return [...byBlock.values()]
 }

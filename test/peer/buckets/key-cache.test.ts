@@ -17,7 +17,7 @@ async function cutOff() {
   const records = { get: async () => created, watch: (_prefix, listener) => listeners.push(listener) }
   const members = { self: 'self', isForgotten: () => false, member: () => ({ state: 'active' }) }
   const components = { records, members, ledger: { state: emptyState, roleOf: () => 'admin' } }
-  const keys = new AccessKeys({ needMember: () => components, clock: { monotonicMs: () => 0 } })
+  const keys = new AccessKeys({ needRecords: () => components, clock: { monotonicMs: () => 0 } })
   assert.equal((await keys.bySecret(secret)).name, 'phone')
   records.get = () => Promise.reject(new Error('no quorum'))
   return { keys, tell: listeners[0] }

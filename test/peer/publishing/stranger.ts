@@ -59,6 +59,7 @@ export async function strangerAt(address) {
 
   const closing = scope.move()
   return {
+    broadcast: host.broadcast,
     protocols: () => network.connected()[0].protocols,
     /** How many of the four kinds of request give or admit the block. */
     async ask(given) {

@@ -6,6 +6,7 @@ import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { DagSizes } from '../../../content/files/read/dag-sizes.ts'
+import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { groupPrefix, pinPrefix } from '../../../content/pins/pin.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -14,6 +15,8 @@ import { levelIn } from '../../../network/rights/state.ts'
 import { assemble, type Components } from '../../../peer/node/assemble.ts'
 import { leaveCluster } from '../../../peer/node/leave-cluster.ts'
 import type { Online } from '../../../peer/node/online.ts'
+import { DamagedPins } from '../../../peer/operations/damaged-pins.ts'
+import { Operations } from '../../../peer/operations/in-flight.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { OffloadingWriter } from '../../../peer/operations/offloading.ts'
 import { type PinningDeps, pinContent, waitForCopies } from '../../../peer/operations/pins.ts'
@@ -78,14 +81,20 @@ export class PeerProgram implements Leaving {
   readonly store: Store
   readonly #clock: Clock
   readonly #sizes = new DagSizes()
+  readonly #damagedPins: DamagedPins
   #bug: Bug | undefined
 
-  private constructor({ peer, online, store }: Started, components: Components, clock: Clock) {
+  private constructor({ peer, online, store }: Started, components: Components, ports: MachinePorts) {
+    const { clock, random, log } = ports
+
     this.peer = peer
     this.online = online
     this.components = components
     this.store = store
     this.#clock = clock
+
+    const operations = new Operations()
+    this.#damagedPins = new DamagedPins({ store, linksOf, operations, isMember: () => true, clock, random, log })
   }
 
   static async start(ports: MachinePorts, options: ProgramOptions): Promise<PeerProgram> {
@@ -110,7 +119,7 @@ export class PeerProgram implements Leaving {
       },
     })
 
-    const program = new PeerProgram(started, components!, ports.clock)
+    const program = new PeerProgram(started, components!, ports)
     program.#bug = bug
     program.#injectFolderBug()
     return program
@@ -277,6 +286,7 @@ export class PeerProgram implements Leaving {
     return {
       store: this.store,
       sizes: this.#sizes,
+      damagedPins: this.#damagedPins,
       components: this.components,
       clock: this.#clock,
       copies: this.peer.settings.copies,

@@ -14,6 +14,7 @@ import type { Mounts } from '../../mounts/mounts.ts'
 import { mountProblems } from '../../mounts/reports.ts'
 import { missingAdmission } from '../../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
+import type { DamagedPins } from '../../operations/damaged-pins.ts'
 import { lockedHere } from '../../operations/folders/locked.ts'
 import { massChangeText } from '../../operations/folders/mass-change-text.ts'
 import { massChangesOf } from '../../operations/folders/snapshot-info.ts'
@@ -34,6 +35,7 @@ export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock
   online: () => Online | undefined
   /** Past measurements of the free space for blocks, oldest first. */
   spaceSamples: () => readonly Sample[]
+  damagedPins: () => DamagedPins
 }
 
 /** The omitted fields depend on history, which the monitor keeps. */
@@ -72,7 +74,17 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     certificate: await certificateCheck(settings, clock.nowMs()),
     withholds: online?.components.publicPins !== undefined,
     hasLostCatalog: store.hasLostCatalog,
+    damagedPins: isMember ? [] : await damagedLocalPins(deps, options),
   }
+}
+
+/** A long check goes on in the background, and wakes the monitor when it ends. */
+async function damagedLocalPins({ damagedPins, clock }: EvidenceDeps, { signal }: Abortable): Promise<string[]> {
+  const check = (signal: AbortSignal) => damagedPins().all({ signal })
+  const ignoreUnlessAborted = (): void => signal?.throwIfAborted()
+  await withDeadline(clock, problemLimits.pinCheckMs, 'checking the pins', check, { signal }).catch(ignoreUnlessAborted)
+
+  return damagedPins().known.map(({ root }) => root.toString())
 }
 
 /** The space on the home directory's disk, and on all added disks together. */

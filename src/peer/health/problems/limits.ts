@@ -21,6 +21,8 @@ export const problemLimits = {
   folderLookFactor: 20,
   /** The time limit for reading one folder's mass changes and history during a check. */
   measureMs: 60_000,
+  /** How long a list of problems waits for the check of local pins after a loss. `status` waits for that list. */
+  pinCheckMs: 2_000,
   /** After a start or sleep, connections get this long to come back before a member counts as absent. */
   settleMs: 30_000,
   /**

@@ -12,6 +12,7 @@ import type { Member, Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted, formatSize, givenSize } from '../../../core/units.ts'
 import { withheldContent } from '../../node/open-network.ts'
+import { repairAdvice } from '../../operations/damaged-pins.ts'
 import { findLockedBlocks, heldAdvice, restoreHome, unshareableAdvice } from '../findings/remedies.ts'
 import { incompleteLockText, lostCatalogText } from '../findings/sentences.ts'
 import { type AbsenceSettings, allowedMs } from './absence.ts'
@@ -50,6 +51,8 @@ export interface Evidence {
   /** The number of blocks that were found damaged or missing lately. */
   rotten: number
   hasLostCatalog: boolean
+  /** Outside a cluster, the pins that lack a block. */
+  damagedPins?: readonly string[] | undefined
   /** This peer is in the open network with a cluster's content. */
   withholds?: boolean | undefined
   certificate?: CheckResult | undefined
@@ -99,6 +102,7 @@ const detectors: readonly ((evidence: Evidence) => Problem[])[] = [
   isolation,
   ({ content }) => [...content],
   diskFailures,
+  incompletePins,
   damage,
   unopenedFolders,
   folderProblems,
@@ -245,6 +249,15 @@ function unopenedFolders({ unopened = [], self: peer }: Evidence): Problem[] {
       ...inFolder(folder, details, (label) => `${label} cannot be opened`),
     }
   })
+}
+
+function incompletePins({ damagedPins = [], self: peer }: Evidence): Problem[] {
+  const [first] = damagedPins
+  if (first === undefined) return []
+
+  const what = `blocks are missing from ${counted(damagedPins.length, 'pin')}, such as ${first}`
+  const mend = `${repairAdvice(first)}; '${commands.pinLs()}' shows all incomplete pins`
+  return [{ id: 'incomplete-pins', kind: 'lost', peer, what, mend }]
 }
 
 function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evidence): Problem[] {

@@ -33,11 +33,11 @@ interface FolderPartsDeps extends Pick<KitsDeps, 'findings'> {
 export function assembleFolders(base: PeerBase, { reading, findings, onNews }: FolderPartsDeps): FolderParts {
   const { ports, state, operations, activities } = base
   const { home, store, environment, thumbnailCache, clock, random, log } = ports
-  const { config, online, needOnline, needMember, needFolders, collectSoon } = state
+  const { config, online, needOnline, needRecords, needFolders, collectSoon } = state
 
   const mounts = new Mounts({ home, store, environment, operations, online, needFolders, onNews, clock, random, log })
   const thumbnails = new Thumbnails({ home, reading, thumbnailCache, clock, log })
-  const keys = new AccessKeys({ store, operations, needMember, needFolders, clock, random })
+  const keys = new AccessKeys({ store, operations, needRecords, needFolders, clock, random })
 
   // `served`, `uploads` and `folders` need each other, so functions reach the ones that are built later.
   const uploading = () => ({ served, uploads })

@@ -8,10 +8,11 @@ import { Monitor } from '../../health/problems/monitor.ts'
 import type { Config } from '../../home/config.ts'
 import { OnlineLifecycle } from '../../node/online-lifecycle.ts'
 import { beforeSnapshot } from '../barrier.ts'
+import { DamagedPins } from '../damaged-pins.ts'
 import { Operations } from '../in-flight.ts'
 import { Overview } from '../overview/overview.ts'
 import { PageLinks } from '../page-links.ts'
-import { listPins } from '../pins.ts'
+import { clusterPins, listPins } from '../pins.ts'
 import type { WaitDeps } from '../wait/deps.ts'
 import { peerWait } from '../wait/wait.ts'
 import type { PeerBase, PeerPorts } from './base.ts'
@@ -31,9 +32,12 @@ export interface PeerParts extends PeerBase, ContentParts, FolderParts, SharingP
 }
 
 export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
-  const { store, clock, random } = ports
-  const state = peerState({ store, clock }, () => lifecycle)
-  const base: PeerBase = { ports, state, operations: new Operations(), activities: new Activities(clock) }
+  const { store, linksOf, clock, random, log } = ports
+  const operations = new Operations()
+  const isMember = (): boolean => clusterPins(state.pinning()) !== undefined
+  const damagedPins = new DamagedPins({ store, linksOf, operations, isMember, clock, random, log })
+  const state = peerState({ store, damagedPins, clock }, () => lifecycle)
+  const base: PeerBase = { ports, state, operations, activities: new Activities(clock) }
 
   const content = assembleContent(base)
   const { reading } = content
@@ -44,6 +48,8 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
 
   const monitor: Monitor = assembleMonitor(base, { mounts, keys }, () => overview)
   const lifecycle: OnlineLifecycle = assembleLifecycle(base, config, { mounts, keys, served, monitor }, () => overview)
+  damagedPins.onChecked = () => monitor.wake()
+
   const sharing = assembleSharing(base, { reading, lifecycle, uploads })
 
   const overview: Overview = assembleOverview(base, { mounts, monitor })
@@ -72,6 +78,7 @@ function assembleMonitor(
     mounts: () => mounts,
     endedKeys: (options) => keys.ended(options),
     spaceSamples: () => overview().spaceSamples,
+    damagedPins: () => state.pinning().damagedPins,
     activities,
     activity: activities.cluster,
     clock,

@@ -5,7 +5,7 @@ import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Config } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Components } from '../../node/assemble.ts'
-import { requireMember } from '../../node/membership.ts'
+import { requireMember, requireRecords } from '../../node/membership.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
 import type { PinningDeps } from '../pins.ts'
@@ -19,6 +19,8 @@ export interface PeerState {
   needOnline: () => Online
   /** Throws NO_PEER and NO_MEMBER. */
   needMember: () => Components
+  /** Like `needMember`, but a peer in the open network passes too. */
+  needRecords: () => Components
   /** Throws NO_PEER and NO_MEMBER. */
   needFolders: () => AllFolders
   follow: OnlineLifecycle['follow']
@@ -29,7 +31,7 @@ export interface PeerState {
 
 /** `lifecycle` is a function because the lifecycle is built from components that need this state. */
 export function peerState(
-  { store, clock }: Pick<OnlineDeps, 'store' | 'clock'>,
+  { store, damagedPins, clock }: Pick<OnlineDeps, 'store' | 'clock'> & Pick<PinningDeps, 'damagedPins'>,
   lifecycle: () => OnlineLifecycle,
 ): PeerState {
   const sizes = new DagSizes()
@@ -42,9 +44,10 @@ export function peerState(
     online,
     needOnline,
     needMember: () => requireMember(needOnline().components),
+    needRecords: () => requireRecords(needOnline().components),
     needFolders: () => requireFolders(needOnline()),
     follow: (attach) => lifecycle().follow(attach),
-    pinning: () => ({ store, clock, sizes, components: online()?.components, copies: config().copies }),
+    pinning: () => ({ store, damagedPins, clock, sizes, components: online()?.components, copies: config().copies }),
     collectSoon: () => online()?.collectSoon(),
   }
 }

@@ -46,11 +46,17 @@ export function pinMethods({ ports, state, operations, reading, replacements, th
       }),
 
     gc: (options = {}) =>
-      operations.run(options, (signal) =>
-        collectGarbage({ store, environment, thumbnails }, { ...options, signal, isRequested: true }),
-      ),
+      operations.run(options, async (signal) => {
+        const deps = { store, environment, thumbnails }
+        const collected = await collectGarbage(deps, { ...options, signal, isRequested: true })
+        if (collected.incomplete.length > 0) await pinning().damagedPins.suspect()
+
+        return collected
+      }),
 
     verify: (options = {}) =>
-      operations.run(options, (signal) => verifyStore({ store, online: online(), monitor }, { ...options, signal })),
+      operations.run(options, (signal) =>
+        verifyStore({ store, online: online(), monitor, pinning: pinning() }, { ...options, signal }),
+      ),
   }
 }

@@ -1,6 +1,7 @@
 // Searches everything that this peer knows by name: folders and their files, names, and the labels of pins.
 import type { Match } from '../../../api/overview.ts'
 import { untilGap } from '../../../core/inconclusive.ts'
+import { hasRecords } from '../../node/membership.ts'
 import type { GatherOptions } from './gathering.ts'
 import type { OverviewDeps } from './overview-deps.ts'
 import { matchesInFolder } from './search.ts'
@@ -24,7 +25,7 @@ export async function* searchAll(
     if (root) yield* matchesInFolder(state.reader, { name, root }, matches, { signal })
   }
 
-  if (online?.components.members.standing === 'member') {
+  if (online && hasRecords(online.components)) {
     const names = online.components.names.list('', { r: 'one', partial: false, signal })
     for await (const { name } of untilGap(names, onIncomplete)) {
       if (matches(name)) yield { kind: 'name', name, ref: name, size: null }

@@ -14,6 +14,7 @@ import { parseCid } from '../../../core/cid.ts'
 import { may } from '../../../core/rights.ts'
 import { counted } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
+import { hasRecords } from '../../node/membership.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { operationTimes } from '../limits.ts'
 import {
@@ -209,10 +210,11 @@ export class PinReplacements extends WakeableWorker {
   }
 
   async #namePointingAt(cid: CID, options: Abortable): Promise<string | undefined> {
-    const { members, names, ipns } = this.#deps.needOnline().components
+    const { components } = this.#deps.needOnline()
+    const { members, names, ipns } = components
     if (targetOf(ipns.ownValue ?? '')?.equals(cid.toV1())) return `/ipns/${members.self}`
 
-    return members.standing === 'member' ? await names.pointingAt(cid, options) : undefined
+    return hasRecords(components) ? await names.pointingAt(cid, options) : undefined
   }
 
   async #requestsOf(cid: CID, options: Abortable): Promise<{ ids: string[]; copies: number }> {
