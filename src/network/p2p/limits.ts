@@ -206,6 +206,8 @@ export const networkTimes = {
   neighboursFirstMs: 1_000,
   /** Delay before the second self-lookup. By then, peers that started at the same time have joined the DHT. */
   neighboursSecondMs: 15_000,
+  /** A disconnected server in a full bucket is dialed at most this often. The specification's refresh interval. */
+  dhtContactCheckMs: 600_000,
   /** The interval of kad-dht's own self-lookups. */
   neighboursRefreshMs: 300_000,
   /** How often the local network is asked for peers. */

@@ -42,7 +42,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
 
   const signer = new Ed25519Signer(options.identity)
   const createdNode = await createNode({ datastore, signer, clock, random, log }, { ...options, keyring })
-  const stack = buildStack(deps, options, createdNode, { keyring, datastore })
+  const stack = buildStack(deps, options, createdNode, { keyring, datastore, signer })
   const { node, network, gossip, identify, door, tcp, rendezvous, ownCopy } = stack
   scope.defer(() => rendezvous.change('off'))
   scope.defer(() => stopNode(node, clock, log))
@@ -76,7 +76,7 @@ function buildStack(
   deps: HostDeps,
   options: HostOptions,
   createdNode: Node,
-  { keyring, datastore }: { keyring: Keyring | undefined; datastore: TableDatastore },
+  { keyring, datastore, signer }: { keyring: Keyring | undefined; datastore: TableDatastore; signer: Ed25519Signer },
 ): Stack {
   const { clock, log } = deps
   const { node, components, neighborhood, ownCopy, dhts } = createdNode
@@ -93,7 +93,7 @@ function buildStack(
     ...(keyring && { listening }),
   })
   const autoDialer = autoDialerOf(deps, options, { node, network })
-  const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log, autoDialer })
+  const dht = new Libp2pDht({ node, network, networks: dhts, neighborhood, datastore, signer, clock, log, autoDialer })
 
   return { ...createdNode, keyring, network, autoDialer, dht, listening }
 }

@@ -1,5 +1,6 @@
 // A node of the open network that only dials. It has a new identity each time, no listener, no DHT, no discovery and no
 // cluster secret, and it dials only the addresses that it is given.
+
 import { identify } from '@libp2p/identify'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import type { Clock } from '../../base/clock.ts'
@@ -9,9 +10,12 @@ import type { Network } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { newIdentity, privateKeyOf } from './identity.ts'
 import { withBackpressure } from './libp2p/backpressure.ts'
+import type { IdentifyServices } from './libp2p/internals.ts'
 import { leanNoise } from './libp2p/lean-noise.ts'
+import { skipUnreadableAddresses } from './libp2p/open-identify.ts'
 import { yamuxWithWindows } from './libp2p/stream-windows.ts'
 import { TcpTransport } from './libp2p/tcp.ts'
+import { lazyTls } from './libp2p/tls.ts'
 import { networkTimes } from './limits.ts'
 import { Libp2pNetwork } from './network.ts'
 
@@ -27,7 +31,7 @@ export async function openOutboundHost(deps: { clock: Clock; random: Random; log
     nodeInfo: { name: 'potluck', version: '', userAgent: 'potluck' },
     addresses: { listen: [] },
     transports: [(components: Parameters<TcpTransport['attach']>[0]) => tcp.attach(components)],
-    connectionEncrypters: [leanNoise()],
+    connectionEncrypters: [leanNoise(), lazyTls],
     streamMuxers: [withBackpressure(yamuxWithWindows(), deps)],
     connectionManager: {
       dialTimeout: times.dialMs,
@@ -39,6 +43,7 @@ export async function openOutboundHost(deps: { clock: Clock; random: Random; log
     peerStore: { addressFilter: () => false },
     services: { identify: identify({ timeout: networkTimes.identifyMs }) },
   })) as unknown as Libp2p
+  skipUnreadableAddresses(node.services as Pick<IdentifyServices, 'identify'>)
 
   return {
     network: new Libp2pNetwork({ node, clock: deps.clock, log: deps.log }),

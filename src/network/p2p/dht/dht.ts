@@ -14,6 +14,7 @@ import { type Abortable, linkedController, withDeadline } from '../../../base/ab
 import { sameBytes } from '../../../base/bytes.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
 import { ByteReader } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
@@ -31,11 +32,21 @@ import type { AutoDialer } from '../connections/auto-dial.ts'
 import { NetError } from '../errors.ts'
 import type { Kad } from '../libp2p/internals.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
+import type { Neighborhood } from '../neighborhood.ts'
 import { libp2pPeerId, plainPeerId } from '../peer-id.ts'
 import type { LookupPath } from './lookup-path.ts'
-import { addProviderMessage, findNodeMessage, pingMessage, providerEntry } from './messages.ts'
+import { addProviderMessage, findNodeMessage, isProviderEcho, pingMessage, providerEntry } from './messages.ts'
+import { addressesForRecord } from './record-addresses.ts'
 import { forget } from './routing-table.ts'
-import { type DhtValuesDeps, requestValue, sendValue, storedValue, storeValue, type ValueNetwork } from './values.ts'
+import {
+  type DhtValuesDeps,
+  requestValue,
+  sendValue,
+  storedValue,
+  storeValue,
+  updateServers,
+  type ValueNetwork,
+} from './values.ts'
 
 /** `path` collects statistics of the lookup. */
 export interface Lookup extends Searching {
@@ -59,6 +70,7 @@ export class Libp2pDht implements Dht {
   readonly #node: Libp2p
   readonly #network: Network
   readonly #networks: DhtNetwork[]
+  readonly #neighborhood: Neighborhood
   readonly #clock: Clock
   readonly #log: Log
   readonly #values: DhtValuesDeps
@@ -84,12 +96,19 @@ export class Libp2pDht implements Dht {
   }
 
   constructor(
-    deps: DhtValuesDeps & { node: Libp2p; network: Network; networks: DhtNetwork[]; autoDialer: AutoDialer },
+    deps: DhtValuesDeps & {
+      node: Libp2p
+      network: Network
+      networks: DhtNetwork[]
+      neighborhood: Neighborhood
+      autoDialer: AutoDialer
+    },
   ) {
     this.#autoDialer = deps.autoDialer
     this.#node = deps.node
     this.#network = deps.network
     this.#networks = deps.networks
+    this.#neighborhood = deps.neighborhood
     this.#clock = deps.clock
     this.#log = deps.log
     this.#values = deps
@@ -155,21 +174,19 @@ export class Libp2pDht implements Dht {
   async addProviders(server: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
     if (multihashes.length === 0) return
 
-    const addresses = this.#node.getMultiaddrs().map((address) => multiaddr(bareAddress(address)).bytes)
-    if (addresses.length === 0)
+    if (this.#node.getMultiaddrs().length === 0)
       throw new NetError('NO_DHT_SERVERS', "this peer has no address to announce: add one to the setting 'listen'")
 
-    const entry = providerEntry(this.#node.peerId.toMultihash().bytes, addresses)
     const sha256Keys = multihashes.filter(isSha256Key)
     const otherKeys = multihashes.filter((key) => !isSha256Key(key))
 
     const attempts = this.#networksOf(server).map(async ({ protocol }) => {
-      if (sha256Keys.length > 0) await this.#announce(server, protocol, entry, sha256Keys, options)
+      if (sha256Keys.length > 0) await this.#announce(server, protocol, sha256Keys, options)
       if (otherKeys.length === 0) return
 
       // Some servers reset the stream on a key that is not SHA-256. That is not a failure, because `dhtKeys` also
       // gives such content a SHA-256 key.
-      await this.#announce(server, protocol, entry, otherKeys, options).catch((error: unknown) => {
+      await this.#announce(server, protocol, otherKeys, options).catch((error: unknown) => {
         if (codeOf(error) !== 'STREAM_BROKEN') throw error
       })
     })
@@ -244,8 +261,12 @@ export class Libp2pDht implements Dht {
       this.#lastRead = { key, servers, untilMs: this.#clock.monotonicMs() + networkTimes.dhtValueMs }
 
     const requests = servers.map((server) => requestValue(this.#values, server, this.#networksOf(server), key, options))
-    const remote = await Promise.all(requests)
-    return [...storedValues.filter((value) => value !== undefined), ...remote.flat()]
+    const answers = (await Promise.all(requests)).flat()
+    const values = [...storedValues, ...answers.map(({ value }) => value)].filter((value) => value !== undefined)
+
+    // The caller need not wait for this, and may change the list that it gets.
+    void updateServers(this.#values, key, { values, answers }).catch(logged(this.#log, 'update servers of the DHT'))
+    return [...values]
   }
 
   /** Returns whether lookups should still wait for a first server. Sets `#hasJoined` if they never need to again. */
@@ -333,16 +354,11 @@ export class Libp2pDht implements Dht {
     }
   }
 
-  async #announce(
-    server: PeerInfo,
-    protocol: string,
-    entry: Uint8Array,
-    multihashes: Uint8Array[],
-    options: Abortable,
-  ): Promise<void> {
+  async #announce(server: PeerInfo, protocol: string, multihashes: Uint8Array[], options: Abortable): Promise<void> {
     const channel = await this.#network.open(server, [protocol], options)
 
     try {
+      const entry = this.#entryFor(server, protocol)
       const answers = new ByteReader((readOptions) => channel.read(readOptions))
 
       for (const batch of chunksOf(multihashes, networkLimits.dhtBatchKeys)) {
@@ -354,8 +370,13 @@ export class Libp2pDht implements Dht {
         const sendBatch = async (signal: AbortSignal): Promise<void> => {
           await channel.write([...messages, request], { signal })
 
-          const answer = await answers.frame(networkLimits.dhtMessageBytesMax, { signal })
-          if (!answer) throw unconfirmed(server.peer)
+          // A server may echo each announcement. Only the answer to the last request confirms the batch.
+          for (let echoes = 0; echoes <= batch.length; echoes++) {
+            const answer = await answers.frame(networkLimits.dhtMessageBytesMax, { signal })
+            if (!answer) break
+            if (!isProviderEcho(answer)) return
+          }
+          throw unconfirmed(server.peer)
         }
         await withDeadline(this.#clock, times.stallMs, `announcing to ${server.peer}`, sendBatch, options)
       }
@@ -365,6 +386,19 @@ export class Libp2pDht implements Dht {
       channel.abort(error as Error)
       throw error
     }
+  }
+
+  /** This peer's entry in the provider records on a connected server. */
+  #entryFor({ peer }: PeerInfo, protocol: string): Uint8Array {
+    const own = this.#node.getMultiaddrs().map((address) => multiaddr(bareAddress(address)))
+    const connections = this.#node.getConnections(libp2pPeerId(peer))
+    const isNeighbor = connections.some(({ remoteAddr }) => this.#neighborhood.isLan(remoteAddr))
+
+    const addresses = protocol === privateDhtProtocol ? own : addressesForRecord(own, { protocol, isNeighbor })
+    return providerEntry(
+      this.#node.peerId.toMultihash().bytes,
+      addresses.map(({ bytes }) => bytes),
+    )
   }
 
   #networksOf({ peer }: PeerInfo): DhtNetwork[] {

@@ -1,10 +1,11 @@
 // Messages of the Kademlia DHT that potluck sends itself, as protobuf (libp2p specs, kad-dht: RPC messages). libp2p
 // does the rest of the protocol.
 import { frameOf } from '../../../base/frames.ts'
-import { bytesField, firstField, varintField } from '../../../base/protobuf.ts'
+import { bytesField, fields, firstField, varintField } from '../../../base/protobuf.ts'
+import type { KadPeer } from '../libp2p/internals.ts'
 
 // The protobuf field numbers of three messages, and the values of the `type` field.
-const message = { type: 1, key: 2, record: 3, providers: 9 } as const
+const message = { type: 1, key: 2, record: 3, closer: 8, providers: 9 } as const
 const peer = { id: 1, addresses: 2 } as const
 const record = { key: 1, value: 2, received: 5 } as const
 const types = { putValue: 0, getValue: 1, addProvider: 2, findNode: 4, ping: 5 } as const
@@ -15,7 +16,7 @@ export function providerEntry(peerId: Uint8Array, addresses: Uint8Array[]): Uint
   return Buffer.concat(bytesField(message.providers, ...own))
 }
 
-/** A length-prefixed ADD_PROVIDER. The server sends no response. */
+/** A length-prefixed ADD_PROVIDER. The specification has the server echo it, but most send nothing. */
 export function addProviderMessage(key: Uint8Array, entry: Uint8Array): Uint8Array {
   return frameOf([...head(types.addProvider, key), entry])
 }
@@ -44,6 +45,34 @@ export function getValueMessage(key: Uint8Array): Uint8Array {
 export function valueIn(answer: Uint8Array): Uint8Array | undefined {
   const storedRecord = firstField(answer, message.record)
   return storedRecord && valueOfRecord(storedRecord)
+}
+
+/** Whether an answer is the echo of an ADD_PROVIDER. Throws PROTOBUF_INVALID. */
+export function isProviderEcho(answer: Uint8Array): boolean {
+  return fields(answer).some(({ number, value }) => number === message.type && value === types.addProvider)
+}
+
+/** The peers that an answer names, not yet validated. Throws PROTOBUF_INVALID. */
+export function peersIn(answer: Uint8Array): { closer: KadPeer[]; providers: KadPeer[] } {
+  const closer: KadPeer[] = []
+  const providers: KadPeer[] = []
+
+  for (const { number, bytes } of fields(answer)) {
+    if (number === message.closer) closer.push(peerIn(bytes))
+    else if (number === message.providers) providers.push(peerIn(bytes))
+  }
+  return { closer, providers }
+}
+
+function peerIn(entry: Uint8Array): KadPeer {
+  const named: KadPeer = { id: new Uint8Array(), multiaddrs: [] }
+
+  // Copy the bytes, because a view would keep the whole answer in memory.
+  for (const { number, bytes } of fields(entry)) {
+    if (number === peer.id) named.id = Uint8Array.from(bytes)
+    else if (number === peer.addresses) named.multiaddrs.push(Uint8Array.from(bytes))
+  }
+  return named
 }
 
 /** Encodes a DHT record as servers store it: key, value and time of receipt. */

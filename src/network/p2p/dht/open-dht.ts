@@ -20,7 +20,7 @@ import { networkTimes } from '../limits.ts'
 import type { Neighborhood } from '../neighborhood.ts'
 import { plainPeerId } from '../peer-id.ts'
 import type { Positioned } from './lookup.ts'
-import { limitRoutingTable } from './routing-table.ts'
+import { forget, limitRoutingTable } from './routing-table.ts'
 import { type LookupDeps, LookupRun } from './run-lookup.ts'
 import { SilentServers } from './silent-servers.ts'
 
@@ -66,11 +66,8 @@ export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Ka
     return connections.some(({ remoteAddr }) => neighborhood.isLan(remoteAddr))
   }
 
-  limitRoutingTable({ node, clock, admits }, kad)
+  limitRoutingTable({ node, clock, admits, keepsDisconnected: true }, kad)
   if (!isLan) postponeServing(deps, kad)
-
-  // Suppress kad-dht's event for each peer that a response names, on which it would store and dial that peer.
-  kad.network.safeDispatchEvent = () => true
 
   const handle = kad.rpc.handleMessage.bind(kad.rpc)
   kad.rpc.handleMessage = async (peer, message) => {
@@ -139,7 +136,8 @@ async function askServer(
   server: Server,
   { signal, path: pathIndex, emit }: AskOptions,
 ): Promise<Server[]> {
-  const { node, kad } = dht
+  const { node, kad, clock } = dht
+  const startedMs = clock.monotonicMs()
   const { id, multiaddrs, position: peerKadId } = server
 
   // kad-dht dials by PeerId, so the peer store must have the addresses.
@@ -153,7 +151,12 @@ async function askServer(
     if (trustedEvent.name === 'PEER_RESPONSE') closer = trustedEvent.closer
     emit(trustedEvent)
   }
-  if (!closer) throw new NetError('STREAM_BROKEN', 'the server gave no answer')
+  if (!closer) {
+    // A request that the end of the lookup has cut short says nothing about the server.
+    const wasCutShort = signal.aborted && clock.monotonicMs() - startedMs < networkTimes.dialAddressMs
+    if (!wasCutShort && node.getConnections(id).length === 0) void forget(kad.routingTable, id)
+    throw new NetError('STREAM_BROKEN', 'the server gave no answer')
+  }
 
   kad.routingTable.queueRoutingTableUpdate(id)
 
@@ -170,11 +173,9 @@ function trustedPartOf({ node, neighborhood }: OpenDht, event: QueryEvent, { ski
   if (event.name !== 'PEER_RESPONSE' && event.name !== 'FINAL_PEER') return event
 
   const sources = node.getConnections(event.from).map(({ remoteAddr }) => remoteAddr)
-  const isTrusted = (address: Multiaddr): boolean =>
-    address.bytes.byteLength <= limits.addressCharactersMax && neighborhood.believes(address, sources)
   const withTrustedAddresses = ({ id, multiaddrs }: PeerInfo): PeerInfo => ({
     id,
-    multiaddrs: multiaddrs.slice(0, limits.addressesPerPeerMax).filter(isTrusted),
+    multiaddrs: multiaddrs.filter((address) => neighborhood.believes(address, sources)),
   })
 
   if (event.name === 'FINAL_PEER') return { ...event, peer: withTrustedAddresses(event.peer) }

@@ -1,15 +1,19 @@
 // Limits the routing table of a DHT. kad-dht dials every peer that a response names until it knows 1,280, so
 // among hundreds of peers everybody is connected to everybody. Here a bucket holds at most Kademlia's k servers. Only
-// the first few are dialed to fill it; the rest are added only if already connected. A peer that disconnects is removed
-// at once, instead of when its bucket is full. kad-dht has no setting for either.
+// the first few are dialed to fill it; the rest are added only if already connected. kad-dht has no setting for that.
+//
+// A member that disconnects is removed at once. In the open network, servers close idle connections, so one stays until
+// it fails a request, or cannot be dialed when another server needs its place.
 //
 // A "contact" is an entry of the table. Its "distance" is the number of leading bits that its position shares with
 // ours, and there is one bucket for each distance.
 //
 // Source: Maymounkov and Mazieres, "Kademlia: A Peer-to-peer Information System Based on the XOR Metric" (2002).
+
 import type { Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { Lru } from '../../../base/lru.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import { compareDistance, sharedBits } from '../../../core/xor-distance.ts'
@@ -21,6 +25,7 @@ interface RoutingTableDeps {
   clock: Clock
   /** If given, only the peers that it accepts are added. */
   admits?: (peer: Libp2pPeerId) => boolean
+  keepsDisconnected?: boolean
 }
 
 /** Applies the limits for the lifetime of the node. */
@@ -29,6 +34,7 @@ export function limitRoutingTable(deps: RoutingTableDeps, { routingTable }: Pick
   const verifier = new ContactVerifier(deps, routingTable)
   routingTable.kb.verify = (contact, options) => verifier.verify(contact, options)
 
+  if (deps.keepsDisconnected) return
   deps.node.addEventListener('peer:disconnect', ({ detail }) => void forget(routingTable, detail))
 }
 
@@ -42,6 +48,8 @@ class ContactVerifier {
   readonly #ownPosition: Uint8Array
   /** By distance, the number of contacts that are being dialed. They count against their bucket's limit. */
   readonly #dialCounts = new Map<number, number>()
+  /** When each disconnected contact was last dialed to see whether it is still online. */
+  readonly #checkedMs = new Lru<string, number>(networkLimits.dhtServersRemembered)
 
   constructor(deps: RoutingTableDeps, table: KadTable) {
     this.#deps = deps
@@ -50,25 +58,52 @@ class ContactVerifier {
   }
 
   async verify({ peerId, kadId }: KadContact, options?: Abortable): Promise<boolean> {
-    const { node, clock, admits } = this.#deps
+    const { node, admits, keepsDisconnected } = this.#deps
     if (admits?.(peerId) === false) return false
 
     const distance = sharedBits(this.#ownPosition, kadId)
     const isConnected = node.getConnections(peerId).length > 0
     const contactsMax = isConnected ? networkLimits.dhtServersPerDistance : networkLimits.dhtDialedPerDistance
-    if (this.#placesTakenAt(distance) >= contactsMax) return false
+    const isFull = (): boolean => this.#placesTakenAt(distance) >= contactsMax
+    if (keepsDisconnected && isConnected && isFull()) await this.#removeOneIfOffline(distance, options)
+    if (isFull()) return false
     if (isConnected) return this.#accept(peerId)
 
     this.#countDial(distance, 1)
+    const isOnline = await this.#canDial(peerId, options)
+    this.#countDial(distance, -1)
+    return isOnline && this.#accept(peerId)
+  }
+
+  /** Dials one disconnected contact of a bucket that has not been checked lately. */
+  async #removeOneIfOffline(distance: number, options?: Abortable): Promise<void> {
+    const { node, clock } = this.#deps
+    const nowMs = clock.monotonicMs()
+    const isDue = ({ peerId, kadId }: KadContact): boolean => {
+      if (sharedBits(this.#ownPosition, kadId) !== distance || node.getConnections(peerId).length > 0) return false
+
+      const checkedMs = this.#checkedMs.peek(peerId.toString()) ?? Number.NEGATIVE_INFINITY
+      return nowMs - checkedMs >= networkTimes.dhtContactCheckMs
+    }
+
+    const contact = [...this.#table.kb.toIterable()].find(isDue)
+    if (!contact) return
+
+    this.#checkedMs.set(contact.peerId.toString(), nowMs)
+    const isOnline = await this.#canDial(contact.peerId, options)
+    if (!isOnline && !options?.signal?.aborted) await forget(this.#table, contact.peerId)
+  }
+
+  async #canDial(peerId: Libp2pPeerId, options?: Abortable): Promise<boolean> {
+    const { node, clock } = this.#deps
+
     try {
       // Limit the dial's time: kad-dht verifies one contact after another, so a dead one holds up the rest.
       const dial = (signal: AbortSignal) => node.dial(peerId, { signal })
       await withDeadline(clock, networkTimes.dialAddressMs, 'connecting to a server of the DHT', dial, options)
-      return this.#accept(peerId)
+      return true
     } catch {
       return false
-    } finally {
-      this.#countDial(distance, -1)
     }
   }
 

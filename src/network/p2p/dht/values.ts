@@ -5,6 +5,7 @@
 import { Key } from 'interface-datastore'
 import { base32 } from 'multiformats/bases/base32'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { sameBytes } from '../../../base/bytes.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { ByteReader } from '../../../base/frames.ts'
@@ -21,6 +22,7 @@ import { getValueMessage, putValueMessage, valueIn, valueOfRecord, valueRecord }
 export interface DhtValuesDeps {
   network: Pick<Network, 'open'>
   datastore: TableDatastore
+  signer: Signer
   clock: Clock
   log: Log
 }
@@ -46,19 +48,63 @@ export async function sendValue(
   return answers.some((answer) => answer !== undefined)
 }
 
-/** Asks a server for a key's value. Returns at most one value per network. */
+/** What a server has answered in one DHT. `value` is undefined if it has none that can be read. */
+export interface ValueAnswer {
+  server: PeerInfo
+  network: ValueNetwork
+  value: Uint8Array | undefined
+}
+
+/** Asks a server for a key's value. Returns one answer for each network in which it responds. */
 export async function requestValue(
   deps: DhtValuesDeps,
   server: PeerInfo,
   networks: ValueNetwork[],
   key: Uint8Array,
   options: Abortable,
-): Promise<Uint8Array[]> {
-  const requests = networks.map(({ protocol }) => ask(deps, server, protocol, getValueMessage(key), options))
-  const answers = await Promise.all(requests)
+): Promise<ValueAnswer[]> {
+  const requests = networks.map(async (network): Promise<ValueAnswer[]> => {
+    const answer = await ask(deps, server, network.protocol, getValueMessage(key), options)
+    return answer ? [{ server, network, value: readableValueIn(answer) }] : []
+  })
 
-  const values = answers.map((answer) => answer && valueIn(answer))
-  return values.filter((value) => value !== undefined)
+  const answers = await Promise.all(requests)
+  return answers.flat()
+}
+
+/** One server's malformed answer must not cost those of the others. */
+function readableValueIn(answer: Uint8Array): Uint8Array | undefined {
+  try {
+    return valueIn(answer)
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Sends the newest valid IPNS record among `values` to the servers that have answered with another one or with none, as
+ * the specification asks of a resolver.
+ */
+export async function updateServers(
+  deps: DhtValuesDeps,
+  key: Uint8Array,
+  { values, answers }: { values: Uint8Array[]; answers: ValueAnswer[] },
+): Promise<void> {
+  const { signer, clock } = deps
+  const publisher = ipnsPeerOf(key)
+  const distinct = values.filter((value, at) => values.findIndex((other) => sameBytes(other, value)) === at)
+  const isAgreed = distinct.length === 1 && answers.every(({ value }) => value !== undefined)
+  if (!publisher || isAgreed) return
+
+  const verifying = distinct.map((bytes) => verifyIpnsRecord(bytes, publisher, { signer, nowMs: clock.nowMs() }))
+  const verified = await Promise.allSettled(verifying)
+  const records = verified.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
+  const [newest] = records.sort(compareIpnsRecords)
+  if (!newest) return
+
+  const outdated = answers.filter(({ value }) => !value || !sameBytes(value, newest.bytes))
+  const update = { key, value: newest.bytes }
+  await Promise.all(outdated.map(({ server, network }) => sendValue(deps, server, [network], update, {})))
 }
 
 /** Sends one request. Returns undefined if there is no response, which is also how a server rejects a value. */

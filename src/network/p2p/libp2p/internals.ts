@@ -5,6 +5,7 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { Socket } from 'node:net'
 import type { GossipSub } from '@libp2p/gossipsub'
+import type { Identify } from '@libp2p/identify'
 import type {
   ComponentLogger,
   Connection,
@@ -13,6 +14,7 @@ import type {
   MessageStream,
   MultiaddrConnection,
   PeerInfo,
+  PeerStore,
   SecuredConnection,
   Stream,
   StreamMuxer,
@@ -20,6 +22,7 @@ import type {
   Upgrader,
   UpgraderOptions,
 } from '@libp2p/interface'
+import type { AddressManager, ConnectionManager } from '@libp2p/interface-internal'
 import type { KadDHT, QueryEvent } from '@libp2p/kad-dht'
 import { tcp } from '@libp2p/tcp'
 import type { AbstractMessageStream } from '@libp2p/utils'
@@ -274,10 +277,23 @@ export interface KadResponses {
   safeDispatchEvent(type: string, init: { detail: PeerInfo }): boolean
 }
 
+/** A peer as DHT messages name it: a multihash and binary multiaddrs. */
+export interface KadPeer {
+  id: Uint8Array
+  multiaddrs: Uint8Array[]
+}
+
 interface KadMessage {
   type: string
   key?: Uint8Array
-  closer?: unknown[]
+  closer?: KadPeer[]
+  providers?: KadPeer[]
+}
+
+/** The part of kad-dht that sends requests. Its methods can be replaced. */
+interface KadRequests {
+  _writeMessage(stream: Stream, request: KadMessage, options: { signal?: AbortSignal }): Promise<void>
+  _writeReadMessage(stream: Stream, request: KadMessage, options: { signal?: AbortSignal }): Promise<KadMessage>
 }
 
 /** The part of kad-dht that answers other peers' requests. Its method can be replaced. */
@@ -302,8 +318,52 @@ interface KadQueries {
 export type Kad = KadDHT & {
   readonly queryManager: KadQueries
   readonly routingTable: KadTable
-  readonly network: KadResponses
+  readonly network: KadResponses & KadRequests
   readonly rpc: KadRpc
+}
+
+// Identify
+
+/** What the two identify services have in common. `handleProtocol` can be replaced until the node starts. */
+export interface Reporter {
+  readonly components: { addressManager: AddressManager; connectionManager: ConnectionManager; peerStore: PeerStore }
+  handleProtocol: (stream: Stream, connection: Connection) => Promise<void>
+  /** Only in the service that pushes. */
+  sendPushMessage(): Promise<void>
+}
+
+interface IdentifyReport {
+  signedPeerRecord?: Uint8Array | undefined
+  observedAddr?: Uint8Array | undefined
+}
+
+export interface IdentifyServices {
+  identify: Identify & Reporter & { _identify(connection: Connection, options: unknown): Promise<IdentifyReport> }
+  identifyPush: Reporter & { _push: () => void }
+}
+
+/** A view of an identify service that knows only some of this peer's addresses and connections. */
+export function identifyWith(
+  service: Reporter,
+  { tells, reaches }: { tells: (address: Multiaddr) => boolean; reaches: (connection: Connection) => boolean },
+): Reporter {
+  const real = service.components
+  const addressManager = { getAddresses: () => real.addressManager.getAddresses().filter(tells) }
+  const connectionManager = { getConnections: () => real.connectionManager.getConnections().filter(reaches) }
+  // A stored signed record would have all addresses. Without one, the service signs a new one.
+  const get: PeerStore['get'] = async (peer, options) => {
+    const { peerRecordEnvelope: _, ...stored } = await real.peerStore.get(peer, options)
+    return stored
+  }
+
+  const replaced: Record<PropertyKey, unknown> = { addressManager, peerStore: { get } }
+  const components = new Proxy(real, { get: (target, name) => replaced[name] ?? Reflect.get(target, name) })
+  return Object.create(service, {
+    components: { value: components },
+    connectionManager: { value: connectionManager },
+    // The service's own property is bound to the service.
+    handleProtocol: { value: Object.getPrototypeOf(service).handleProtocol },
+  })
 }
 
 // Gossipsub
@@ -384,17 +444,21 @@ export interface Internals {
   upgrader: Upgrader
   kads: Kad[]
   gossip: Gossip
+  services: IdentifyServices
 }
 
 /** Throws LIBP2P_CHANGED if a part is not as this file expects it. To be called before the node starts. */
-export async function checkInternals({ logger, upgrader, kads, gossip }: Internals): Promise<void> {
+export async function checkInternals({ logger, upgrader, kads, gossip, services }: Internals): Promise<void> {
   for (const { routingTable, network, rpc, queryManager } of kads) {
     expectMethods('kad-dht', queryManager, ['run'])
     expectMethods('kad-dht', rpc, ['handleMessage'])
-    expectMethods('kad-dht', network, ['safeDispatchEvent'])
+    expectMethods('kad-dht', network, ['safeDispatchEvent', '_writeMessage', '_writeReadMessage'])
     expectMethods('kad-dht', routingTable, ['remove', 'queueRoutingTableUpdate', 'safeDispatchEvent'])
     expectMethods('kad-dht', routingTable.kb, ['verify', 'toIterable'])
   }
+
+  expectMethods('identify', services.identify, ['_identify', 'handleProtocol'])
+  expectMethods('identify', services.identifyPush, ['_push', 'sendPushMessage', 'handleProtocol'])
 
   expectMethods('gossipsub', gossip, ['getMeshPeers', 'heartbeat'])
   expectMethods('gossipsub', gossip, ['sendRpc', 'createOutboundStream', 'handlePeerReadStreamError', 'removePeer'])

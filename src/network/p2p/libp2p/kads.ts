@@ -6,6 +6,7 @@ import { type KadDHTInit, passthroughMapper } from '@libp2p/kad-dht'
 import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { type DhtNetwork, privateDhtProtocol } from '../dht/dht.ts'
+import { skipUnreadablePeers } from '../dht/named-peers.ts'
 import { fitToOpenNetwork, lanDhtProtocol } from '../dht/open-dht.ts'
 import { acceptAllMultihashes } from '../dht/provider-keys.ts'
 import { skipRepeatedPeers } from '../dht/repeated-peers.ts'
@@ -63,6 +64,7 @@ export function adjustDht(
     skipRepeatedPeers(dht.kad.network, deps.clock)
     limitRoutingTable(deps, dht.kad)
   } else {
+    skipUnreadablePeers(dht.kad)
     fitToOpenNetwork(deps, dht)
   }
 }

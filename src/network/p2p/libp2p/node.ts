@@ -2,7 +2,6 @@
 // A "kad" is one instance of libp2p's Kademlia DHT. The "keyring" holds the secrets of a private network, and the
 // "door" is the listener for machines without them.
 
-import type { Identify } from '@libp2p/identify'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { DialOrder } from '../connections/dial-order.ts'
@@ -16,9 +15,10 @@ import { Proxies } from '../proxies.ts'
 import type { CircuitTransport } from '../relay/transport.ts'
 import { RendezvousTransport } from '../rendezvous/transport.ts'
 import { WebSocketTransport } from '../websocket/transport.ts'
-import { checkInternals, type Gossip, type Kad } from './internals.ts'
+import { checkInternals, type Gossip, type IdentifyServices, type Kad } from './internals.ts'
 import { adjustDht, openKads, privateKads } from './kads.ts'
 import type { Modules, NodeDeps, NodeOptions } from './node-types.ts'
+import { hidePrivateAddresses, skipUnreadableAddresses } from './open-identify.ts'
 import { skipRepeatedMerges } from './repeated-merges.ts'
 import { configureLibp2p } from './settings.ts'
 import { TcpTransport } from './tcp.ts'
@@ -70,10 +70,14 @@ export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<
   const { gossip } = services
   const dhts = kads.map(({ protocol, datastorePrefix: prefix }) => ({ protocol, prefix, kad: services[protocol]! }))
 
-  // Make sure that the private parts of libp2p on which potluck relies still exist, before changing the DHTs.
+  // Make sure that the private parts of libp2p on which potluck relies still exist, before changing them.
   const kadInstances = dhts.map(({ kad }) => kad)
-  await checkInternals({ logger: libp2p.logger, upgrader: components.upgrader, kads: kadInstances, gossip })
+  await checkInternals({ logger: libp2p.logger, upgrader: components.upgrader, kads: kadInstances, gossip, services })
   for (const dht of dhts) adjustDht({ node, neighborhood, clock, log }, dht)
+  if (!keyring) {
+    skipUnreadableAddresses(services)
+    hidePrivateAddresses(services, neighborhood)
+  }
 
   return {
     node,
@@ -98,7 +102,7 @@ export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<
 }
 
 /** The services that settings.ts configures. Each kad is named by its protocol. */
-type Services = Record<string, Kad> & { gossip: Gossip; identify: Identify }
+type Services = Record<string, Kad> & IdentifyServices & { gossip: Gossip }
 
 function createModules(deps: NodeDeps, options: NodeOptions): Modules {
   const { identity, keyring, announce = [] } = options

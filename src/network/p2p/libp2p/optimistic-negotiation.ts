@@ -1,5 +1,5 @@
 // Saves a round trip of protocol negotiation where the reply is known in advance. That holds for the relay protocols,
-// and for the one security protocol that members use. Data follows the proposal at once, and the reply is checked when
+// and for the one security protocol that members use. In the open network, Noise is a good guess. Data follows the proposal at once, and the reply is checked when
 // it arrives. The other side sees plain multistream-select.
 
 import type {
@@ -15,6 +15,7 @@ import { Uint8ArrayList } from 'uint8arraylist'
 import { equals } from 'uint8arrays/equals'
 import { NetError } from '../errors.ts'
 import { type RawStream, rawStream } from './internals.ts'
+import { tlsProtocol } from './tls.ts'
 
 /** For `newStream` with one protocol that the peer is known to speak. */
 export const optimistic: NewStreamOptions = { optimistic: true } as NewStreamOptions
@@ -29,6 +30,11 @@ export class ExpectedReply {
 
   constructor(expected: Uint8Array) {
     this.#expected = expected
+  }
+
+  /** True while the peer has not accepted the proposal, unless it has turned out to be no libp2p peer. */
+  get isUnconfirmed(): boolean {
+    return !this.#isComplete && this.#speaksMultistream()
   }
 
   /**
@@ -46,22 +52,56 @@ export class ExpectedReply {
     return this.#received.sublist(this.#expected.byteLength)
   }
 
+  #speaksMultistream(): boolean {
+    return startsAlike(this.#received.subarray(), this.#expected.subarray(0, header.byteLength))
+  }
+
   #mismatch(): NetError {
-    const speaksMultistream = startsAlike(this.#received.subarray(), this.#expected.subarray(0, header.byteLength))
-    const why = speaksMultistream
+    const why = this.#speaksMultistream()
       ? 'could not negotiate: the remote peer does not support the expected protocol'
       : 'the remote side does not use the libp2p protocol'
     return new NetError('PROTOCOL_UNSUPPORTED', why)
   }
 }
 
-/**
- * Starts the security handshake without waiting for the peer to accept the proposed protocol, and checks the reply when
- * it arrives. Does nothing unless this peer has exactly one security protocol.
- */
-export function secureOptimistically<C extends MultiaddrConnection>(connection: C, upgrader: Upgrader): C {
-  if (upgrader.getConnectionEncrypters().size !== 1) return connection
+/** Prepares a connection for its outbound security handshake. */
+export type Securing = (connection: MultiaddrConnection) => MultiaddrConnection
 
+/** For a dial that cannot be repeated: it is optimistic only if this peer has exactly one security protocol. */
+export function withoutGuess(upgrader: Upgrader): Securing {
+  return (connection) => (upgrader.getConnectionEncrypters().size === 1 ? secureOptimistically(connection) : connection)
+}
+
+/**
+ * Runs a dial. If this peer also speaks TLS, the dial assumes that the other side speaks Noise. A wrong guess spoils the
+ * connection, because the handshake has been sent already. The dial is then repeated with a full negotiation.
+ */
+export async function dialOptimistically<Result>(
+  { upgrader, signal }: { upgrader: Upgrader; signal: AbortSignal },
+  dial: (secure: Securing) => Promise<Result>,
+): Promise<Result> {
+  if (!upgrader.getConnectionEncrypters().has(tlsProtocol)) return await dial(withoutGuess(upgrader))
+
+  const replies: ExpectedReply[] = []
+  try {
+    return await dial((connection) => secureOptimistically(connection, (reply) => replies.push(reply)))
+  } catch (error) {
+    // A peer that refuses Noise may reset the connection before its refusal has been read.
+    const mayLackNoise = replies.some(({ isUnconfirmed }) => isUnconfirmed)
+    if (signal.aborted || !mayLackNoise) throw error
+  }
+
+  return await dial((connection) => connection)
+}
+
+/**
+ * Starts the security handshake without waiting for the peer to accept the first proposed protocol, and checks the reply
+ * when it arrives.
+ */
+function secureOptimistically(
+  connection: MultiaddrConnection,
+  onProposal?: (reply: ExpectedReply) => void,
+): MultiaddrConnection {
   const inner = rawStream(connection)
   const sendData = inner.sendData.bind(inner)
 
@@ -72,7 +112,9 @@ export function secureOptimistically<C extends MultiaddrConnection>(connection: 
 
     // A peer accepts a proposal by echoing it. Hand libp2p a made-up echo now, so that it goes on at once. The real
     // echo is checked and removed when it arrives.
-    const deliverUnchecked = compareReply(connection, new ExpectedReply(proposal))
+    const reply = new ExpectedReply(proposal)
+    onProposal?.(reply)
+    const deliverUnchecked = compareReply(connection, reply)
     queueMicrotask(() => deliverUnchecked(proposal))
 
     return sendData(data)

@@ -22,6 +22,7 @@ import type { Modules, NodeDeps, NodeOptions } from './node-types.ts'
 import { withOptimisticStreams } from './optimistic-negotiation.ts'
 import { portMapping } from './port-mapping.ts'
 import { yamuxWithWindows } from './stream-windows.ts'
+import { lazyTls } from './tls.ts'
 import { checkedDnsaddr, withCheckedNames, withDialOrder } from './transports.ts'
 
 export function configureLibp2p(deps: NodeDeps, options: NodeOptions, modules: Modules) {
@@ -48,9 +49,10 @@ export function configureLibp2p(deps: NodeDeps, options: NodeOptions, modules: M
       (components) => rendezvous.attach(components),
     ],
     // `ownCopy` observes the handshakes, to notice another machine with this peer's identity.
-    connectionEncrypters: [
-      keyring ? (components) => keyring.attach(components, ownCopy) : leanNoise({ onlooker: ownCopy }),
-    ],
+    // A copy speaks Noise too, which is preferred.
+    connectionEncrypters: keyring
+      ? [(components) => keyring.attach(components, ownCopy)]
+      : [leanNoise({ onlooker: ownCopy }), lazyTls],
     streamMuxers: [withBackpressure(withOptimisticStreams(yamuxWithWindows()), deps)],
     connectionManager: connectionManager({ order, neighborhood }, options),
     // connections/keepalive.ts detects dead connections at less cost.

@@ -22,6 +22,7 @@ import type { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 import { dialOver } from './internals.ts'
+import { dialOptimistically } from './optimistic-negotiation.ts'
 import { withFewerRoundTrips, withRole, withStartReport } from './upgraders.ts'
 
 type Components = TCPComponents & { upgrader: Upgrader }
@@ -123,10 +124,10 @@ export class TcpTransport {
   #dialKeepingSlowHandshake(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     // A dial with an upgrader of its own only tests an address, and must not share a connection.
     const isOrdinary = options.upgrader === this.#components?.upgrader
-    if (!this.#slowHandshakes || !isOrdinary) return this.#dialFromRandomPort(to, options)
+    if (!this.#slowHandshakes || !isOrdinary) return this.#dial(to, options)
 
     const dial = (signal: AbortSignal, onHandshakeStart: () => void): Promise<Connection> =>
-      this.#dialFromRandomPort(to, {
+      this.#dial(to, {
         ...options,
         signal,
         upgrader: withStartReport(options.upgrader, onHandshakeStart),
@@ -134,21 +135,25 @@ export class TcpTransport {
     return this.#slowHandshakes.dial(to.toString(), dial, options.signal)
   }
 
+  #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
+    return dialOptimistically(options, (secure) =>
+      this.#dialFromRandomPort(to, { ...options, upgrader: withFewerRoundTrips(options.upgrader, secure) }),
+    )
+  }
+
   /** Tries a few random local ports, since one may be taken. */
   async #dialFromRandomPort(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
-    const dialOptions = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
-
     const triesMax = platform.sharesDialPorts ? networkLimits.dialPortsTried : 0
     for (let tries = 0; tries < triesMax; tries++) {
       try {
-        return await this.#dialAndRecordPort(to, dialOptions, this.randomPort())
+        return await this.#dialAndRecordPort(to, options, this.randomPort())
       } catch (error) {
         if (!isPortTaken(error)) throw error
       }
     }
 
     // Let the system choose the port.
-    return await this.#tcp!.dial(to, dialOptions)
+    return await this.#tcp!.dial(to, options)
   }
 
   async #dialAndRecordPort(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {

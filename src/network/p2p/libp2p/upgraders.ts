@@ -1,12 +1,12 @@
 // Variants of libp2p's upgrader, which turns a socket into an encrypted, multiplexed connection. Each inherits from the
 // given upgrader and replaces one or two of its methods, so they can be combined.
 import type { MultiaddrConnection, Upgrader, UpgraderOptions } from '@libp2p/interface'
-import { secureOptimistically } from './optimistic-negotiation.ts'
+import { type Securing, withoutGuess } from './optimistic-negotiation.ts'
 import { gatherReads } from './read-gathering.ts'
 import { coalesceWrites } from './write-coalescing.ts'
 
 /** An upgrader that saves a round trip of negotiation, and batches small writes and reads. */
-export function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
+export function withFewerRoundTrips(upgrader: Upgrader, secure: Securing = withoutGuess(upgrader)): Upgrader {
   const upgradeInbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
     batchWritesAndReads(socket)
     return upgrader.upgradeInbound(socket, options)
@@ -17,7 +17,7 @@ export function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
 
     // After a simultaneous open, one of the two dialers responds to the handshakes (see `withRole`).
     const isResponder = options.initiator === false
-    const prepared = isResponder ? socket : secureOptimistically(socket, upgrader)
+    const prepared = isResponder ? socket : secure(socket)
     return upgrader.upgradeOutbound(prepared, options)
   }
 

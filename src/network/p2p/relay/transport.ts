@@ -24,7 +24,7 @@ import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { peerOfAddress, relayOfAddress, splitCircuit } from '../addresses.ts'
 import { NetError } from '../errors.ts'
-import { optimistic, secureOptimistically } from '../libp2p/optimistic-negotiation.ts'
+import { dialOptimistically, optimistic, type Securing } from '../libp2p/optimistic-negotiation.ts'
 import { networkTimes } from '../limits.ts'
 import { libp2pPeerId, peerOfMultihash, remotePeerOf } from '../peer-id.ts'
 import { circuitConnection } from './connection.ts'
@@ -106,7 +106,12 @@ export class CircuitTransport implements Transport {
     throw new NetError('CIRCUIT_FAILED', 'cannot listen on a relay address')
   }
 
-  async dial(address: Multiaddr, options: DialTransportOptions): Promise<Connection> {
+  dial(address: Multiaddr, options: DialTransportOptions): Promise<Connection> {
+    const { upgrader } = this.#components
+    return dialOptimistically({ upgrader, signal: options.signal }, (secure) => this.#dial(address, options, secure))
+  }
+
+  async #dial(address: Multiaddr, options: DialTransportOptions, secure: Securing): Promise<Connection> {
     const { relay, peer } = splitCircuit(address)
     const connection = await this.#directTo(relay, options)
     const stream = await connection.newStream([hopProtocol], {
@@ -128,7 +133,7 @@ export class CircuitTransport implements Transport {
 
       const { upgrader } = this.#components
       const circuit = circuitConnection(hop.take(), { remote: address, clock: this.#clock, most })
-      const secured = secureOptimistically(circuit.connection, upgrader)
+      const secured = secure(circuit.connection)
       return await upgrader.upgradeOutbound(secured, withLimits(options, circuit.limits))
     } catch (error) {
       stream.abort(error as Error)

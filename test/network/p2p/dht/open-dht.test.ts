@@ -34,7 +34,12 @@ async function connectedTo(ip, protocol) {
     peerStore: { merge: async (_, info) => dialed.push(...ipsOf(info)) },
     addEventListener: () => {},
   }
-  const routingTable = { kb: { toIterable: () => [contact] }, safeDispatchEvent() {}, queueRoutingTableUpdate() {} }
+  const routingTable = {
+    kb: { toIterable: () => [contact] },
+    safeDispatchEvent() {},
+    queueRoutingTableUpdate() {},
+    async remove() {},
+  }
   const kad = { setMode() {}, routingTable, network: {}, queryManager: {}, rpc: { handleMessage: async () => true } }
   fitToOpenNetwork({ node, neighborhood, clock }, { kad, protocol })
 

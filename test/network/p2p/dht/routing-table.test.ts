@@ -73,6 +73,34 @@ test('each bucket limits its dials, including pending ones, and its contacts', a
   assert.equal(seen, networkLimits.dhtServersPerDistance)
 })
 
+test('in the open network, a disconnected server loses its place only if it cannot be dialed', async () => {
+  const self = contact()
+  const far: ReturnType<typeof contact>[] = []
+  while (far.length <= networkLimits.dhtServersPerDistance) {
+    const other = contact()
+    if (sharedBits(self.kadId, other.kadId) === 0) far.push(other)
+  }
+  const newcomer = far.pop()!
+  const offline = far[1]!
+  let known = far
+  const node = {
+    peerId: self.peerId,
+    getConnections: (peer: unknown) => (peer === newcomer.peerId ? [{}] : []),
+    dial: async (peer: unknown) => assert.notEqual(peer, offline.peerId),
+    addEventListener: () => assert.fail('a disconnection must change nothing'),
+  }
+  const kb: KadTable['kb'] = { verify: async () => false, toIterable: () => known }
+  const remove = async (peer: unknown) => {
+    known = known.filter(({ peerId }) => peerId !== peer)
+  }
+  const deps = { node: node as unknown as Libp2p, clock: new VirtualClock(), keepsDisconnected: true }
+  limitRoutingTable(deps, { routingTable: { kb, remove, safeDispatchEvent: () => true } } as unknown as Kad)
+
+  assert.equal(await kb.verify(newcomer), false, 'the oldest server is online')
+  assert.equal(await kb.verify(newcomer), true)
+  assert.deepEqual(known, far.toSpliced(1, 1))
+})
+
 test('the needed contacts are the nearest ones and the oldest few of each bucket', () => {
   const own = Uint8Array.of(0, 0)
   const at = (position: number) => ({ ...contact(), kadId: Uint8Array.of(position >> 8, position & 255) })

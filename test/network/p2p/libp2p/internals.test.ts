@@ -20,7 +20,7 @@ function internals(): Internals {
   const kb = { verify: nothing, toIterable: nothing }
   const kad = {
     routingTable: { kb, remove: nothing, queueRoutingTableUpdate: nothing, safeDispatchEvent: nothing },
-    network: { safeDispatchEvent: nothing },
+    network: { safeDispatchEvent: nothing, _writeMessage: nothing, _writeReadMessage: nothing },
     rpc: { handleMessage: nothing },
     queryManager: { run: nothing },
   }
@@ -28,6 +28,10 @@ function internals(): Internals {
     logger,
     upgrader,
     kads: [kad],
+    services: {
+      identify: { _identify: nothing, handleProtocol: nothing },
+      identifyPush: { _push: nothing, sendPushMessage: nothing, handleProtocol: nothing },
+    },
     gossip: {
       getMeshPeers: nothing,
       heartbeat: nothing,
