@@ -49,6 +49,7 @@ export type {
   ServeOptions,
   SubscriberChange,
   TopicMessage,
+  TopicOptions,
 } from './interfaces/library/types.ts'
 export { exitCodes } from './peer/home/errors.ts'
 export { version } from './peer/home/version.ts'

@@ -22,6 +22,7 @@ export const addAllOptions = { ...keeping, ...replacing, offload, profile, pin, 
 
 const cid = kind('cid')
 const offline = optional(flag())
+const discover = optional(flag())
 
 export const libraryOperations = {
   ...operations,
@@ -43,8 +44,8 @@ export const libraryOperations = {
     getAll: method('many', {}),
   },
   topics: {
-    publish: method('one', { topic: text(), data: kind('bytes') }),
-    subscribe: method('watch', { topic: text() }),
+    publish: method('one', { topic: text(), data: kind('bytes') }, { discover }),
+    subscribe: method('watch', { topic: text() }, { discover }),
     subscribers: method('one', { topic: text() }),
     watchSubscribers: method('watch', { topic: text() }),
   },

@@ -29,7 +29,7 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
     cat: (ref: string, options: CatOptions) => local.cat(ref, { ...options, isPassing: 'rehashed' }),
     dag: { put: local.dag.putValue.bind(local.dag), get: local.dag.getValue.bind(local.dag) },
     blockstore: new Blocks({ store, readable, environment, operations, needOnline, unpinned, peer: local }),
-    topics: new Topics({ needOnline, follow }),
+    topics: new Topics({ needOnline, follow, clock, log }),
     protocols,
     // With `check`, this only tests whether the peer may stop. `shutDown` is added at the end of this function.
     stop(options: Parameters<Peer['stop']>[0]) {

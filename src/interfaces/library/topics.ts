@@ -1,18 +1,19 @@
 // An application's own topics, over the peer's gossipsub. Messages are signed, and in a private network encrypted for
-// its members. Delivery is best effort.
-import { type Abortable, abortable } from '../../base/abort.ts'
+// its members. Delivery is best effort. In the open network, subscribers are found through the DHT and hubs.
+import { abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
 import { sha256Text } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { formatSize } from '../../core/units.ts'
 import { NetError } from '../../network/p2p/errors.ts'
 import type { GossipBroadcast } from '../../network/p2p/gossip/broadcast.ts'
+import { TopicDiscovery } from '../../network/routing/topics/discovery.ts'
 import { NodeError } from '../../peer/home/errors.ts'
-import type { Online } from '../../peer/node/online.ts'
+import type { Online, OnlineDeps } from '../../peer/node/online.ts'
 import type { OnlineLifecycle } from '../../peer/node/online-lifecycle.ts'
 import { isPrivate, mayTalkTo, requireParticipant } from './audience.ts'
 import { SubscriberChanges } from './subscriber-changes.ts'
-import type { SubscriberChange, TopicMessage } from './types.ts'
+import type { SubscriberChange, TopicMessage, TopicOptions } from './types.ts'
 
 const topicLimits = {
   nameBytesMax: 256,
@@ -26,7 +27,7 @@ const topicLimits = {
   overheadBytes: 256,
 }
 
-interface TopicsDeps {
+interface TopicsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   needOnline: () => Online
   /** Calls back whenever the peer goes online, and calls the callback's result when it goes offline. */
   follow: OnlineLifecycle['follow']
@@ -35,12 +36,16 @@ interface TopicsDeps {
 export class Topics {
   readonly #deps: TopicsDeps
   readonly #subscriptionCounts = new Map<string, number>()
+  /** Undefined while the peer is offline, and in a private network, whose members are connected anyway. */
+  #discovery: TopicDiscovery | undefined
 
   constructor(deps: TopicsDeps) {
     this.#deps = deps
+    // This comes before every subscription's `follow`, so those find the new discovery.
+    deps.follow((online) => this.#startDiscovery(online))
   }
 
-  async publish(topic: string, data: Uint8Array, options: Abortable): Promise<{ recipients: number }> {
+  async publish(topic: string, data: Uint8Array, options: TopicOptions): Promise<{ recipients: number }> {
     requireTopic(topic)
     const online = requireParticipant(this.#deps.needOnline())
     if (data.byteLength > topicLimits.messageBytesMax)
@@ -49,11 +54,18 @@ export class Topics {
         `a message can have at most ${formatSize(topicLimits.messageBytesMax)}; add the data and publish its CID`,
       )
 
+    // A subscription decides for its topic, also against discovery.
+    const mayDiscover = options.discover !== false && !this.#subscriptionCounts.has(topic)
+    if (mayDiscover) await this.#discovery?.beforePublish(topic, options)
+
     const recipients = await gossipOf(online).publishPaced(wireName(online, topic), data, options)
     return { recipients }
   }
 
-  async *subscribe(topic: string, { signal }: { signal: AbortSignal }): AsyncGenerator<TopicMessage> {
+  async *subscribe(
+    topic: string,
+    { signal, discover }: TopicOptions & { signal: AbortSignal },
+  ): AsyncGenerator<TopicMessage> {
     requireTopic(topic)
     requireParticipant(this.#deps.needOnline())
 
@@ -70,6 +82,11 @@ export class Topics {
       }),
     )
 
+    const stopDiscovery = this.#deps.follow(() => {
+      const stop = discover === false ? undefined : this.#discovery?.subscribe(topic)
+      return () => stop?.()
+    })
+
     this.#changeSubscriptionCount(topic, 1)
     try {
       for (;;) {
@@ -78,6 +95,7 @@ export class Topics {
       }
     } finally {
       this.#changeSubscriptionCount(topic, -1)
+      stopDiscovery()
       unsubscribe()
     }
   }
@@ -109,6 +127,30 @@ export class Topics {
       for (;;) yield await changes.next(signal)
     } finally {
       stop()
+    }
+  }
+
+  /** Returns a function that stops it. */
+  #startDiscovery(online: Online): () => void {
+    if (isPrivate(online)) return () => {}
+
+    const { clock, log } = this.#deps
+    const { host, hubs } = online
+    const discovery = new TopicDiscovery({
+      network: host.network,
+      dht: host.dht,
+      hubs,
+      subscribersOf: (topic) => subscribersOf(online, topic),
+      clock,
+      log,
+    })
+    const stopListening = gossipOf(online).subscriptionChanges.add(() => discovery.onSubscribersChange())
+    this.#discovery = discovery
+
+    return () => {
+      this.#discovery = undefined
+      stopListening()
+      discovery.stop()
     }
   }
 

@@ -21,6 +21,14 @@ export type Content = Chunk | Blob | AsyncIterable<Chunk> | ReadableStream<Chunk
 
 export type AddAllOptions = ObjectOf<typeof addAllOptions> & LongOptions
 
+export interface TopicOptions extends Abortable {
+  /**
+   * In the open network, subscribers are looked up in the DHT and at hubs, and a subscription is announced there. With
+   * `false`, only peers that are connected for another reason take part.
+   */
+  discover?: boolean | undefined
+}
+
 export interface TopicMessage {
   /** The peer ID of the author, verified by the message's signature. */
   from: string
@@ -126,9 +134,9 @@ export interface Peer extends Inherited {
      * Waits while the subscribers are behind. `recipients` counts the connected subscribers that the message was sent
      * to.
      */
-    publish(topic: string, data: Chunk, options?: Abortable): Promise<{ recipients: number }>
+    publish(topic: string, data: Chunk, options?: TopicOptions): Promise<{ recipients: number }>
     /** The messages of other peers, from this call on. */
-    subscribe(topic: string, options?: Abortable): AsyncGenerator<TopicMessage>
+    subscribe(topic: string, options?: TopicOptions): AsyncGenerator<TopicMessage>
     /** The peer IDs of the connected subscribers. */
     subscribers(topic: string, options?: Abortable): Promise<string[]>
     /** The present subscribers, and then every change. */

@@ -27,7 +27,7 @@ const reasonsByErrorName: Record<string, string> = {
   NoValidAddressesError: 'no usable address is known for that peer',
   NotFoundError: 'no usable address is known for that peer',
   LimitedConnectionError:
-    'that peer is reachable only through a public relay, whose limits are too low for this operation',
+    "that peer is reachable only through a public relay, or through a hub that has neither peer in its setting 'relay.peers'; their limits are too low for this operation",
   ConnectionDeniedError: 'it accepts no more connections now',
 }
 

@@ -71,7 +71,8 @@ function startConnectionLimits(
     return new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...members])
   }
   const isUseful = (connection: Connection) => network.wasUseful(connection)
-  limitConnections({ node, most: options.connectionsMax, protectedPeers, isUseful, clock }, scope)
+  const usefulPeers = (): Set<string> => new Set(gossip.getTopics().flatMap((topic) => gossip.getMeshPeers(topic)))
+  limitConnections({ node, most: options.connectionsMax, protectedPeers, isUseful, usefulPeers, clock }, scope)
 
   if (keyring) closeIdleConnections({ node, gossip, dhts, autoDialer, reachable, clock, log, activity }, scope)
 }

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 
 export const withoutKubo = spawnSync('ipfs', ['--version']).status !== 0 && "Kubo's ipfs is not on the PATH"
 
-function isolated(config, listen) {
+function isolated(config, listen, routing) {
   return {
     ...config,
     Addresses: { Swarm: [listen], API: '/ip4/127.0.0.1/tcp/0', Gateway: [] },
@@ -21,19 +21,20 @@ function isolated(config, listen) {
     HTTPRetrieval: { Enabled: false },
     Ipns: { DelegatedPublishers: [] },
     Plugins: { Plugins: { telemetry: { Disabled: true } } },
-    Routing: { Type: 'dhtserver', DelegatedRouters: [], LoopbackAddressesOnLanDHT: true },
+    Pubsub: { Enabled: true },
+    Routing: { Type: routing, DelegatedRouters: [], LoopbackAddressesOnLanDHT: true },
     Swarm: { DisableNatPortMap: true },
   }
 }
 
-export async function startKubo({ key = 'ed25519', listen = '/ip4/127.0.0.1/tcp/0' } = {}) {
+export async function startKubo({ key = 'ed25519', listen = '/ip4/127.0.0.1/tcp/0', routing = 'dhtserver' } = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-kubo-'))
   const env = { ...process.env, IPFS_PATH: join(directory, 'repo'), IPFS_TELEMETRY: 'off' }
   const run = async (...args: string[]) =>
     (await promisify(execFile)('ipfs', args, { env, timeout: 60_000 })).stdout.trim()
   await run('init', '--empty-repo', '--profile', 'test', '--algorithm', key)
   const path = join(env.IPFS_PATH, 'config')
-  await writeFile(path, JSON.stringify(isolated(JSON.parse(await readFile(path, 'utf8')), listen)))
+  await writeFile(path, JSON.stringify(isolated(JSON.parse(await readFile(path, 'utf8')), listen, routing)))
   const daemon = spawn('ipfs', ['daemon'], { env, stdio: ['ignore', 'pipe', 'inherit'] })
   const exited = once(daemon, 'exit')
   const stop = async () => {
@@ -48,7 +49,27 @@ export async function startKubo({ key = 'ed25519', listen = '/ip4/127.0.0.1/tcp/
       await writeFile(join(directory, 'content'), content)
       return await run('add', '--quieter', ...flags, join(directory, 'content'))
     }
-    return { id: id as string, address: addresses[0] as string, run, add, stop, [Symbol.asyncDispose]: stop }
+    /** Returns a function that gives the text received so far. The subscription ends with the daemon. */
+    const subscribe = (topic: string) => {
+      let received = ''
+      const { stdout } = spawn('ipfs', ['pubsub', 'sub', topic], { env, stdio: ['ignore', 'pipe', 'ignore'] })
+      stdout.on('data', (piece) => (received += piece))
+      return () => received
+    }
+    const publish = async (topic: string, text: string) => {
+      await writeFile(join(directory, 'message'), text)
+      await run('pubsub', 'pub', topic, join(directory, 'message'))
+    }
+    return {
+      id: id as string,
+      address: addresses[0] as string,
+      run,
+      add,
+      subscribe,
+      publish,
+      stop,
+      [Symbol.asyncDispose]: stop,
+    }
   } catch (error) {
     await stop()
     throw error

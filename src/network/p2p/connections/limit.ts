@@ -54,6 +54,8 @@ interface LimitDeps {
   /** Peers whose connections are evicted last. */
   protectedPeers: () => ReadonlySet<string>
   isUseful: (connection: Connection) => boolean
+  /** Peers that count as useful without having answered. They are not protected, since any stranger can become one. */
+  usefulPeers?: () => ReadonlySet<string>
   clock: Clock
 }
 
@@ -75,15 +77,16 @@ export function limitConnections(deps: LimitDeps, scope: Scope): void {
 
 function evictOneOf(
   open: readonly Connection[],
-  { protectedPeers, isUseful, clock }: LimitDeps,
+  { protectedPeers, isUseful, usefulPeers, clock }: LimitDeps,
   openedMs: WeakMap<Connection, number>,
 ): void {
   const protectedNow = protectedPeers()
+  const usefulNow = usefulPeers?.()
   const candidates = open.map((connection) => ({
     connection,
     site: siteOf(connection.remoteAddr),
     isProtected: protectedNow.has(connection.remotePeer.toString()),
-    isUseful: isUseful(connection),
+    isUseful: isUseful(connection) || usefulNow?.has(connection.remotePeer.toString()) === true,
     isBusy: isBusy(connection),
     ageMs: clock.monotonicMs() - (openedMs.get(connection) ?? 0),
   }))
