@@ -7,6 +7,7 @@ import { type OptionsOf, operation, positional } from './operation.ts'
 import { count, either, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
 const byName = positional<[name: string]>({ name: text('a name, such as team/handbook') })
+export const byIpnsName = positional<[name: string]>({ name: text('k51…, 12D3KooW… or /ipns/…') })
 const byPrefix = positional<[prefix?: string]>({ prefix: optional(text('name prefix; default: all names')) })
 
 const name = object({
@@ -43,8 +44,9 @@ const ipnsFields = {
   value: text(),
   sequence: count(),
   validUntil: text('ISO 8601'),
+  ttlMs: optional(count('how long readers may cache the record')),
 }
-const resolved = object(ipnsFields)
+export const resolved = object(ipnsFields)
 export type IpnsInfo = TypeOf<typeof resolved>
 const published = object({
   ...ipnsFields,
@@ -153,6 +155,9 @@ export const nameOperations = {
       lifetimeMs: optional(
         quantity('duration', 'how long the record stays valid after this peer last republished it; default: 48 hours'),
       ),
+      ttlMs: optional(
+        quantity('duration', 'how long readers may cache the record, at most its lifetime; default: 5 minutes'),
+      ),
     },
     result: published,
   }),
@@ -160,7 +165,7 @@ export const nameOperations = {
     path: 'name/resolve',
     summary: 'Resolve an IPNS name',
     allows: 'read',
-    positional: positional<[name: string]>({ name: text('k51…, 12D3KooW… or /ipns/…') }),
+    positional: byIpnsName,
     result: resolved,
   }),
 }

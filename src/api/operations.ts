@@ -10,6 +10,7 @@ import { dagOperations } from './dag.ts'
 import { diskOperations } from './disks.ts'
 import { eventOperations } from './events.ts'
 import { folderOperations } from './folders.ts'
+import { ipnsOperations } from './ipns.ts'
 import { keyOperations } from './keys.ts'
 import { kitOperations } from './kits.ts'
 import { linkOperations } from './links.ts'
@@ -36,6 +37,7 @@ export const operations = {
   setup,
   dag: dagOperations,
   names: nameOperations,
+  ipns: ipnsOperations,
   folders: folderOperations,
   keys: keyOperations,
   kits: kitOperations,
@@ -53,6 +55,7 @@ export interface Peer extends Omit<Methods<typeof operations>, 'status'>, AsyncD
 }
 
 export type PeerNames = Peer['names']
+export type PeerIpns = Peer['ipns']
 export type PeerFolders = Peer['folders']
 export type PeerKeys = Peer['keys']
 export type PeerLinks = Peer['links']

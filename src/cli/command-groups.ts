@@ -17,6 +17,7 @@ const programGroups: Groups = {
     find: 'list the peers that provide a CID',
     pin: 'manage pins, which keep content replicated',
     name: 'manage names for content and short texts',
+    ipns: 'watch an IPNS name',
     export: 'export content as a CAR file',
     import: 'import CAR files',
   },

@@ -18,6 +18,7 @@ import { registerConfig } from './commands/config.ts'
 import { registerDag } from './commands/dag.ts'
 import { registerDisks } from './commands/disks.ts'
 import { registerFolders } from './commands/folders.ts'
+import { registerIpns } from './commands/ipns.ts'
 import { registerKeys } from './commands/keys.ts'
 import { registerKits } from './commands/kits.ts'
 import { registerLinks } from './commands/links.ts'
@@ -75,6 +76,7 @@ export function program(): Command {
     registerCar,
     registerDag,
     registerNames,
+    registerIpns,
     registerFolders,
     registerMounts,
     registerSend,

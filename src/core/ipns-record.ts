@@ -101,7 +101,7 @@ export async function verifyIpnsRecord(
     bytes,
     ...publishedIn(data),
   }
-  if (record.validUntilNs <= BigInt(nowMs) * nsPerMs)
+  if (record.validUntilNs <= BigInt(Math.floor(nowMs)) * nsPerMs)
     throw new CoreError('IPNS_EXPIRED', `the record was valid until ${validUntil(record)}`)
 
   return record

@@ -193,18 +193,22 @@ function registerIpns(name: Parameters<Register>[0]): void {
     name: 'publish',
     args: '<ref>',
     summary: "IPNS: point this peer's name at content; a private cluster keeps it to its own machines",
-    flags: [['--lifetime <time>', 'how long the record stays valid after this peer goes offline (default: 48h)']],
+    flags: [
+      ['--lifetime <time>', 'how long the record stays valid after this peer goes offline (default: 48h)'],
+      ['--ttl <time>', 'how long readers may cache the record, and how often watchers look it up (default: 5m)'],
+    ],
     examples: [
       'potluck name publish bafy…',
       'potluck name publish /ipfs/bafy…/2024 --lifetime 7d',
       'potluck get $(potluck name publish team/handbook)',
     ],
-    async action(context, [ref = ''], { lifetime }) {
+    async action(context, [ref = ''], { lifetime, ttl }) {
       const { output, signal } = context
       const lifetimeMs = durationFlag(output, '--lifetime', lifetime)
+      const ttlMs = durationFlag(output, '--ttl', ttl)
 
       await using peer = await context.runningPeer()
-      const { servers, network, ...published } = await peer.names.publish(ref, { lifetimeMs, signal })
+      const { servers, network, ...published } = await peer.names.publish(ref, { lifetimeMs, ttlMs, signal })
       await output.result(published, published.name)
       if (network === 'private')
         output.say(

@@ -9,6 +9,8 @@ export interface OwnPublication {
   value: string
   sequence: bigint
   lifetimeMs: number
+  /** How long readers may cache the record, if the user has chosen that. */
+  ttlMs?: number
   /** When the user published the value. potluck versions before 0.5.0 did not store this. */
   publishedAtMs?: number
   /** True until a DHT server has accepted this value. */
@@ -23,7 +25,7 @@ export function decodePublication(row: Uint8Array): OwnPublication {
 
 /** A publication that supersedes both our stored one and the record in the DHT. */
 export function nextPublication(
-  { value, lifetimeMs }: Pick<OwnPublication, 'value' | 'lifetimeMs'>,
+  { value, lifetimeMs, ttlMs }: Pick<OwnPublication, 'value' | 'lifetimeMs'> & { ttlMs?: number | undefined },
   { own, dhtRecord }: { own: OwnPublication | undefined; dhtRecord: IpnsRecord | undefined },
   nowMs: number,
 ): OwnPublication {
@@ -35,7 +37,9 @@ export function nextPublication(
   // The new value must count as later even if the clock was set back.
   const earlierMs = Math.max(own?.publishedAtMs ?? 0, dhtRecord?.publishedAtMs ?? 0)
   const publishedAtMs = Math.max(Math.floor(nowMs), earlierMs + 1)
-  return { value, sequence, lifetimeMs, publishedAtMs, isPending: true }
+  const next: OwnPublication = { value, sequence, lifetimeMs, publishedAtMs, isPending: true }
+  if (ttlMs !== undefined) next.ttlMs = ttlMs
+  return next
 }
 
 /** Decides what to publish, given a record in the DHT. The value that the user published later wins. */
@@ -55,6 +59,7 @@ export function reconciled(own: OwnPublication, dhtRecord: IpnsRecord): OwnPubli
   const { value, publishedAtMs } = dhtRecord
   const sequence = dhtRecord.sequence > own.sequence ? dhtRecord.sequence : own.sequence + 1n
   const adopted: OwnPublication = { value, sequence, lifetimeMs: own.lifetimeMs }
+  if (own.ttlMs !== undefined) adopted.ttlMs = own.ttlMs
   if (publishedAtMs !== undefined) adopted.publishedAtMs = publishedAtMs
   return adopted
 }

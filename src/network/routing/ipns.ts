@@ -9,6 +9,7 @@ import type { IpnsInfo } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { Turns } from '../../base/turns.ts'
@@ -46,6 +47,12 @@ export interface IpnsDeps {
   log: Log
 }
 
+export interface PublishOptions extends Abortable {
+  lifetimeMs?: number | undefined
+  /** How long readers may cache the record. It is shortened to the lifetime. */
+  ttlMs?: number | undefined
+}
+
 export interface Publication {
   record: IpnsRecord
   /** The number of DHT servers that accepted the record. If it is 0, the worker keeps trying. */
@@ -54,6 +61,8 @@ export interface Publication {
 
 export class Ipns extends WakeableWorker {
   readonly name = 'publishing'
+  /** Emits this peer's name when it has a new value. */
+  readonly published: Listeners<PeerId>
   readonly #deps: IpnsDeps
   readonly #newestRecords = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
   #own: OwnPublication | undefined
@@ -66,6 +75,7 @@ export class Ipns extends WakeableWorker {
   constructor(deps: IpnsDeps) {
     super()
     this.#deps = deps
+    this.published = new Listeners(deps.log, 'IPNS publications')
 
     const row = deps.table.get(deps.signer.self)
     const own = row && decodePublication(row)
@@ -81,10 +91,7 @@ export class Ipns extends WakeableWorker {
    * Points this peer's name at `/ipfs/…` or `/ipns/…`. Resolves when that is durable and the reachable DHT servers have
    * it. Throws LIFETIME_INVALID, IPNS_INVALID and what the table throws.
    */
-  publish(
-    value: string,
-    { lifetimeMs = routingTimes.ipnsLifetimeMs, signal }: Abortable & { lifetimeMs?: number } = {},
-  ) {
+  publish(value: string, { lifetimeMs = routingTimes.ipnsLifetimeMs, ttlMs, signal }: PublishOptions = {}) {
     requireLifetime(lifetimeMs)
 
     return this.#turns.run(async (): Promise<Publication> => {
@@ -94,13 +101,15 @@ export class Ipns extends WakeableWorker {
         return undefined
       })
 
-      const own = nextPublication({ value, lifetimeMs }, { own: this.#own, dhtRecord }, this.#deps.clock.nowMs())
+      const wanted = { value, lifetimeMs, ttlMs }
+      const own = nextPublication(wanted, { own: this.#own, dhtRecord }, this.#deps.clock.nowMs())
       const record = await this.#sign(own)
       await this.#store(own)
 
       this.#lastPut = undefined
       // The value is stored, so the worker publishes it even if this attempt fails.
       this.wake()
+      this.published.emit(this.#deps.signer.self)
       return { record, servers: await this.#put(record, own, { signal }) }
     })
   }
@@ -210,10 +219,12 @@ export class Ipns extends WakeableWorker {
     return Math.max(0, this.#lastPut.dueMs - nowMs)
   }
 
-  #sign({ value, sequence, lifetimeMs, publishedAtMs }: OwnPublication): Promise<IpnsRecord> {
+  #sign(own: OwnPublication): Promise<IpnsRecord> {
+    const { value, sequence, lifetimeMs, publishedAtMs } = own
     const { signer, clock } = this.#deps
-    const ttlMs = Math.min(times.ipnsTtlMs, lifetimeMs)
-    return makeIpnsRecord({ value, sequence, validUntilMs: clock.nowMs() + lifetimeMs, ttlMs, publishedAtMs }, signer)
+    const ttlMs = Math.floor(Math.min(own.ttlMs ?? times.ipnsTtlMs, lifetimeMs))
+    const validUntilMs = Math.floor(clock.nowMs() + lifetimeMs)
+    return makeIpnsRecord({ value, sequence, validUntilMs, ttlMs, publishedAtMs }, signer)
   }
 
   async #put(record: IpnsRecord, own: OwnPublication, options: Abortable): Promise<number> {
@@ -290,5 +301,6 @@ export function ipnsInfo(peer: PeerId, record: IpnsRecord): IpnsInfo {
     value: record.value,
     sequence: Number(record.sequence),
     validUntil: validUntil(record),
+    ttlMs: record.ttlMs,
   }
 }

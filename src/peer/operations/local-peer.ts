@@ -95,6 +95,7 @@ type PublicParts = Readonly<ReturnType<typeof publicParts>>
 function publicParts(parts: PeerParts) {
   return {
     names: parts.names,
+    ipns: parts.ipns,
     dag: parts.dag,
     folders: parts.folders,
     mounts: parts.mounts,

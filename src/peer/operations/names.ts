@@ -42,13 +42,13 @@ export function peerNames(deps: NamesDeps): PeerNames {
 
 function ipnsMethods({ operations, needOnline, isOpen }: NamesDeps): Pick<PeerNames, IpnsMethod> {
   return {
-    publish: (ref, { lifetimeMs, ...options } = {}) =>
+    publish: (ref, { lifetimeMs, ttlMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const components = needOnline()
         const { ipns, members } = components
         const value = await publishable(ref, resolversOf(components), members.self, { signal })
 
-        const { record, servers } = await ipns.publish(value, { ...definedOnly({ lifetimeMs }), signal })
+        const { record, servers } = await ipns.publish(value, { lifetimeMs, ttlMs, signal })
         return { ...ipnsInfo(members.self, record), servers, network: isOpen() ? 'open' : 'private' }
       }),
 

@@ -40,6 +40,7 @@ async function furnished(t) {
   await peer.folders.create('x')
   await peer.folders.put('x', 'x', large)
   await peer.blockstore.put(block.cid, block.bytes)
+  const { peerId } = peer.identity()
   const byName = { ref: cid, id: '/x', entries: [{ path: 'x', content: 'x' }], pairs: [block], cids: [block.cid] }
   const sample = ([name, schema]) => {
     if (schema.format === 'absolute-path') return mkdtempSync(join(directory, 'x'))
@@ -47,7 +48,9 @@ async function furnished(t) {
     return byName[name] ?? byKind[schema['x-kind'] ?? schema.type] ?? schema.enum?.[0] ?? 'x'
   }
   const isNeeded = ([, schema]) => !mayBeOmitted(schema) || schema.format !== undefined
-  const argumentsFor = ({ positional, options }, more = {}) => {
+  const argumentsFor = ({ title, positional, options }, more = {}) => {
+    if (title === 'ipns.watch') return [peerId, more]
+
     const needed = Object.entries(options).filter(isNeeded)
     return [
       ...Object.entries(positional.fields).map((field) => (isNeeded(field) ? sample(field) : undefined)),

@@ -42,6 +42,8 @@ const comparisons = {
   },
   'names.get': { facts: ({ value }) => value, isMarked: (answer) => answer.value !== null && isStale(answer) },
   'names.watch': { facts: each('name'), options: { initial: true }, count: names.length },
+  'names.resolve': { facts: ({ value }) => value },
+  'ipns.watch': { facts: each('value'), count: 1 },
   'folders.list': { facts: each('name') },
   'folders.status': { facts: (all) => all.map(({ name, files, size, keepMs }) => [name, files, size, keepMs]) },
   'overview.activity': { facts: (all) => all.filter(({ about }) => about === 'content') },
@@ -59,7 +61,7 @@ const comparisons = {
 /** The lists of positional arguments with which to call an operation. */
 function argumentsOf(name, { positional }, { cids, record, self }) {
   const fields = Object.keys(positional?.fields ?? {}).join()
-  if (name === 'names.resolve') return [[self]]
+  if (name === 'names.resolve' || name === 'ipns.watch') return [[self]]
   if (name === 'dag.get') return [[record], ['record']]
   if (name.startsWith('folders.') && fields) {
     const file = ['folders.files', 'folders.browse', 'folders.zip'].includes(name) ? 'dir' : 'dir/first'
@@ -146,6 +148,7 @@ async function fill(machines) {
 
   const { cid: record } = await peer.dag.put(contentOf('{"a":1}'))
   await peer.names.set('record', record)
+  await machines.at(-1).peer.names.publish(record)
 
   const keys = []
   for (const name of ['one', 'two', 'three']) keys.push(await peer.keys.create(name))
@@ -164,8 +167,8 @@ function verdictOf({ isLocal }, outcome, truth) {
   return !isLocal && [503, 'cut off'].includes(outcome.status) ? 'refused' : 'wrong'
 }
 
-/** Probes that fail with all members too: no IPNS name, picture or directory is at the place that they ask for. */
-const failAlways = /^(names\.resolve|folders\.thumbnail|ls (baf|item[/.]))/
+/** Probes that fail with all members too: no picture or directory is at the place that they ask for. */
+const failAlways = /^(folders\.thumbnail|ls (baf|item[/.]))/
 
 const situations = [
   { silent: [0], isNoticed: false, isHarmless: true },

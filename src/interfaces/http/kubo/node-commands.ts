@@ -3,13 +3,11 @@ import { formatIpnsName, parseIpnsName, parseIpnsRef } from '../../../core/ipns-
 import { limits } from '../../../core/limits.ts'
 import { keyMultihashOf } from '../../../core/peer-id.ts'
 import { formatRef } from '../../../core/ref.ts'
-import { times } from '../../../core/times.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { version } from '../../../peer/home/version.ts'
 import { resolveIpfsPath } from '../../../peer/kubo/paths.ts'
 import { blockAt } from '../../../peer/kubo/reads.ts'
 import { provide } from '../../../peer/kubo/writes.ts'
-import { invalid } from '../foreign-call.ts'
 import { type Call, type Command, several } from './command.ts'
 
 /** The version of Kubo that this API imitates and reports. Clients choose encodings by it. */
@@ -159,8 +157,7 @@ async function publish(call: Call): Promise<object> {
   // `only` and `onlyFlag` throw if an option has a value other than those listed.
   options.only('key', 'self', self, formatIpnsName(self))
   options.onlyFlag('v1compat', true)
-  const ttlMs = options.durationMs('ttl') ?? times.ipnsTtlMs
-  if (ttlMs !== times.ipnsTtlMs) throw invalid('option "ttl" supports only 5m')
+  const ttlMs = options.durationMs('ttl')
   const lifetimeMs = options.durationMs('lifetime')
 
   // `parseIpnsRef` also validates the name.
@@ -169,7 +166,7 @@ async function publish(call: Call): Promise<object> {
   const mustResolve = options.flag('resolve') ?? true
   if (mustResolve) await blockAt(call, path)
 
-  const { value } = await deps.peer.names.publish(ref, { lifetimeMs, signal })
+  const { value } = await deps.peer.names.publish(ref, { lifetimeMs, ttlMs, signal })
   return { Name: name, Value: value }
 }
 

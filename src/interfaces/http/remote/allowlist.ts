@@ -37,6 +37,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   'name/history': ['name', 'r'],
   'name/policies': [],
   'name/resolve': ['name'],
+  'ipns/watch': ['name'],
 }
 
 export const remoteRoutes: readonly NamedOperation[] = listOperations(operations).filter(({ operation }) =>

@@ -1,8 +1,9 @@
 // Assembles the components of a peer that read, name and store content. They reach the network through the peer's
 // state, so they can be built while it is offline.
-import type { PeerNames } from '../../../api/operations.ts'
+import type { PeerIpns, PeerNames } from '../../../api/operations.ts'
 import type { RoutingIndex } from '../../../core/routing-index.ts'
 import { Dag } from '../dag.ts'
+import { peerIpns } from '../ipns.ts'
 import { peerNames } from '../names.ts'
 import { Reading } from '../reading.ts'
 import { PinReplacements } from '../replace/replacements.ts'
@@ -14,6 +15,7 @@ export interface ContentParts {
   reading: Reading
   routing: RoutingIndex
   names: PeerNames
+  ipns: PeerIpns
   unpinned: UnpinnedBlocks
   replacements: PinReplacements
   dag: Dag
@@ -27,10 +29,11 @@ export function assembleContent({ ports, state, operations }: PeerBase): Content
   const routing = routingIndex({ operations, hubPort, clock }, needOnline)
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
   const names = peerNames({ operations, isOpen, follow, needOnline: () => needOnline().components, clock, log })
+  const ipns = peerIpns({ operations, follow, needOnline, clock, log })
 
   const unpinned = new UnpinnedBlocks({ store, environment, operations, capacity: () => config().capacity })
   const replacements = new PinReplacements({ store, readable, needOnline, pinning, clock, log })
   const dag = new Dag({ readable, operations, needOnline, pinning, reading, unpinned, replacements })
 
-  return { reading, routing, names, unpinned, replacements, dag }
+  return { reading, routing, names, ipns, unpinned, replacements, dag }
 }

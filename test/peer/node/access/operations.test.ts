@@ -86,6 +86,7 @@ const rows: Record<string, Row> = {
   'names.policies': ['members'],
   'names.publish': ['members', ref],
   'names.resolve': ['members', ({ machine }) => [machine.id]],
+  'ipns.watch': ['members', ({ machine }) => [machine.id]],
   'folders.create': ['members', ({ own }) => [`${own}-bare`]],
   'folders.open': ['members', (context) => [`${context.own}-bare`, directory(context, 'opened')]],
   'folders.share': ['members', (context) => [directory(context, context.own)]],
