@@ -22,10 +22,12 @@ export async function verifyStore(
 ): Promise<Verified> {
   const { blocks, bytes, problems } = await store.verify({ signal: options.signal, onProgress: options.onProgress })
 
-  if (problems.length === 0) monitor.verified()
-  else await Promise.all([online?.components.pins.repair(), online?.components.vault()?.pins.repair()])
+  if (problems.length > 0)
+    await Promise.all([online?.components.pins.repair(), online?.components.vault()?.pins.repair()])
 
   const all = withDamagedPins(problems, await damagedLocalPins(pinning, options))
+  if (all.length === 0) monitor.verified()
+
   return { blocks, bytes, problems: all.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
 }
 

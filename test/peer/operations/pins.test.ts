@@ -67,9 +67,10 @@ function pinning({ standing = 'member', others = 3 }: { standing?: string; other
   const store = Object.assign(blocks, {
     sizeOf: () => undefined,
     table: () => new MemoryTable(),
-    pins: { list: () => [...roots.list()].map((cid) => ({ cid, addedMs: 0 })) },
+    pins: { list: () => [...roots.list()].map((cid) => ({ cid, addedMs: 0 })), get: () => undefined },
   }) as unknown as PinningDeps['store']
-  return { store, clock, sizes: new DagSizes(), copies: 3, components: { members, pins: fakePins, roots } }
+  const damagedPins = { all: async () => [], missingFrom: async (root) => (blocks.has(root) ? undefined : root) }
+  return { store, damagedPins, clock, sizes: new DagSizes(), copies: 3, components: { members, pins: fakePins, roots } }
 }
 
 beforeEach(() => {
@@ -210,8 +211,11 @@ test('the list has all pins of the cluster and the local-only ones', async () =>
   const [first, second, ...more] = await Array.fromAsync(listPins(pinning(), {}))
   assert.deepEqual(first, status)
   assert.deepEqual([second?.cid, second?.copies, second?.state], [String(other), 1, 'incomplete'])
-  assert.match(second?.why ?? '', /on this peer alone/)
+  assert.match(second?.why ?? '', /is missing/)
   assert.deepEqual(more, [])
+
+  fakePins.pins.clear()
+  assert.match((await pinStatus(pinning(), cid, {})).why ?? '', /on this peer alone/)
 })
 
 test('the status of a pin comes from the cluster, else from the local store, else it fails', async () => {
