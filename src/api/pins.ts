@@ -112,6 +112,10 @@ export const pin = object({
   note: optional(text('explanation if the request cannot be fully met yet, or has less effect than it asks for')),
   groups: optional(count('number of block groups; absent if the pin is held whole')),
   lost: optional(lostFiles),
+  announced: optional(
+    flag('in the `status` of a running peer: a DHT server or hub of the open network has an unexpired provider record'),
+  ),
+  within: optional(text('for a path below a pin: the CID of that pin, to which the fields about copies apply')),
 })
 export type PinInfo = TypeOf<typeof pin>
 

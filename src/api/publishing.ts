@@ -1,5 +1,6 @@
 // Operations on public content: fixed DAGs that the cluster pins, and that members serve to the open network.
 import { unconfirmed } from './confirmation.ts'
+import { byRef } from './content.ts'
 import { byRefOrPath, contents, cwd } from './contents.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { flag, list, object, optional, type TypeOf, text } from './schema.ts'
@@ -15,6 +16,13 @@ const published = object({
 })
 export type Published = TypeOf<typeof published>
 
+const provided = object({
+  cid: text(),
+  announced: flag('always true; the operation fails otherwise'),
+  note: optional(text('present if the record will not be renewed')),
+})
+export type Provided = TypeOf<typeof provided>
+
 export const publishingOperations = {
   publish: operation({
     path: 'publish',
@@ -27,6 +35,14 @@ export const publishingOperations = {
       ifCid: optional(text('refuse unless the content has this CID, such as that of a dry run')),
     },
     result: published,
+  }),
+  provide: operation({
+    path: 'provide',
+    summary:
+      'Announce content in the open network, and wait until a DHT server or hub has the record; in a cluster, only published content',
+    allows: 'write',
+    positional: byRef,
+    result: provided,
   }),
   publishList: operation({
     path: 'publish/ls',

@@ -163,6 +163,11 @@ export function pinPage(pin: PinInfo, nowMs: number): string {
   const sizeText = size === null ? '' : `, ${formatSize(size)}`
   lines.push(`  ${copiesText(pin)}${sizeText}${uncounted ? '' : `, ${state}`}`)
 
+  if (pin.within) lines.push(`  part of the pin ${pin.within}`)
+  // Most pins of a cluster are not meant to be announced, so only local pins and paths are called unannounced.
+  const isLocalOrPath = places.length === 0 || pin.within !== undefined
+  if (pin.announced) lines.push('  announced in the open network')
+  else if (pin.announced === false && isLocalOrPath) lines.push('  not announced in the open network')
   if (pin.alsoAs) lines.push(`  also pinned as ${pin.alsoAs}`)
   if (why) lines.push(`  ${why}`)
   if (pin.lost) lines.push(`  ${lostText(pin.lost)}`)

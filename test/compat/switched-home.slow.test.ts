@@ -74,6 +74,8 @@ for (const way of ['option', 'setting'])
     await eventually('only the public pins are announced', async () =>
       assert.match(partOf(ben).announcer.worker.status(), /^announced 2 of 2 roots/),
     )
+    assert.equal((await ben.provide(later)).announced, true)
+    for (const cid of Object.values(cids)) await assert.rejects(ben.provide(cid), { code: 'NOT_PROVIDED' })
     assert.equal(partOf(ben).ipns.status(), 'nothing is published')
     assert.equal(await text(stranger.cat(published)), site)
     assert.equal(await atGateway(ben, later), 200)

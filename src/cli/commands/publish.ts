@@ -1,4 +1,4 @@
-// `potluck publish` and `unpublish`: manage the content that members serve to the open IPFS network.
+// `potluck publish`, `unpublish` and `provide`: manage the content that is served to the open IPFS network.
 import * as commands from '../../advice/commands.ts'
 import { namedPathsMax } from '../../api/contents.ts'
 import type { Published } from '../../api/publishing.ts'
@@ -48,6 +48,22 @@ export const registerPublish: Register = (parent) => {
       output.say(`those who have fetched it keep their copies; it stays pinned until '${commands.pinRm(ended.cid)}'`)
       if (ended.note) output.say(`warning: ${ended.note}`)
     }),
+  })
+
+  define(parent, {
+    name: 'provide',
+    args: '<ref>',
+    summary:
+      'announce content now, and wait until the open DHT or a hub has the record; in a cluster, publish it first',
+    examples: ['potluck provide bafy…', 'potluck provide bafy…/index.html'],
+    async action(context, [ref = '']) {
+      const { output, signal } = context
+      await using peer = await context.runningPeer()
+      const provided = await peer.provide(ref, { signal })
+
+      await output.result(provided, `${provided.cid}  is announced`, provided.cid)
+      if (provided.note) output.say(`note: ${provided.note}`)
+    },
   })
 }
 

@@ -7,6 +7,9 @@ import type { ClusterDeps } from './cluster-servers.ts'
 import type { ExploreDeps } from './explore.ts'
 import type { Following } from './follower.ts'
 
+/** `files`: the directories and the roots of files below a root are announced too. */
+export type ProvideScope = 'roots' | 'files'
+
 export interface AnnouncerDeps extends ExploreDeps {
   dht: Pick<Dht, 'size' | 'closest' | 'addProviders' | 'listsSelf'>
   table: Table

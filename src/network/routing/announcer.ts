@@ -5,6 +5,8 @@
 // the size of the network, however many roots there are, and a restart resumes where the last run stopped. Members of a
 // cluster need neither lookups nor the faster path (cluster-servers.ts).
 //
+// In the open network, the directories and files below the roots are announced too (inner-announcing.ts).
+//
 // The announcer does not check that the blocks are stored. Withdrawing a root only stops its renewal: the servers'
 // records expire 48 hours after the last announcement.
 
@@ -12,16 +14,18 @@ import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Worker } from '../../base/worker.ts'
-import { inlineBytes } from '../../core/block.ts'
-import { dhtKeys, isSha256Key } from '../../core/dht-key.ts'
+import { isSha256Key } from '../../core/dht-key.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { AnnouncerDeps } from './announcer-deps.ts'
+import type { AnnouncerDeps, ProvideScope } from './announcer-deps.ts'
 import { AnnouncingWorker } from './announcing-worker.ts'
 import { type Batch, batchFor } from './cluster-servers.ts'
 import { Follower } from './follower.ts'
+import { InnerAnnouncing, type InnerOptions } from './inner-announcing.ts'
+import { keysOf, mayHaveChildren } from './inner-nodes.ts'
 import { positionOf, positionOfPeer, prefixOf, startOf } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 import { NewRoots, newRootEveryMs } from './new-roots.ts'
+import { Providing } from './providing.ts'
 import { Roots } from './roots.ts'
 import type { Server } from './sweep.ts'
 
@@ -45,6 +49,20 @@ export interface Announcer {
   announce(cid: CID, options?: Abortable): Promise<void>
   /** Stops announcing a root. Resolves when that is durable. */
   withdraw(cid: CID, options?: Abortable): Promise<void>
+  /**
+   * Withdraws the roots that were released while no announcer ran. It sees raw roots only with `listsRawRoots`, and no
+   * root without `inner`.
+   */
+  retain(isKept: (root: CID) => boolean, signal: AbortSignal): Promise<void>
+  /** Announces any CID now, and resolves when a server has accepted it. Throws NOT_ANNOUNCED. */
+  provide(cid: CID, options?: Abortable): Promise<void>
+  /** Whether a server has accepted a record that has not expired. Only for the open network. */
+  isAnnounced(cid: CID): boolean
+  /** Whether the CID's record is renewed before it expires. */
+  renews(cid: CID): boolean
+  changeScope(scope: ProvideScope): void
+  /** All its workers, including those below. */
+  readonly workers: readonly Worker[]
   /** Announces due roots, one region per step. */
   readonly worker: Worker
   /** Announces new roots, one per step. */
@@ -59,18 +77,38 @@ export interface Announcer {
   probe(options: Abortable): Promise<Findability>
 }
 
-export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
+interface AnnouncerOptions {
+  /** Set in the open network. */
+  inner?: InnerOptions | undefined
+  /** Lets `retain` see raw roots too, at the cost of more writes for each. */
+  listsRawRoots?: boolean
+}
+
+export async function openAnnouncer(ports: AnnouncerDeps, options: AnnouncerOptions = {}): Promise<Announcer> {
   const deps = { ...ports, known: new Lru<PeerId, Server>(routingLimits.serversKnownMax) }
   const roots = new Roots(deps.table, { keepsHolders: deps.following !== undefined })
   const phase = renewalPhaseOf(deps.self)
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
   const intake = new RootIntake(deps, { roots, newRoots, worker })
+  const follower = deps.following && new Follower({ ...deps, ...deps.following, roots, phase })
+  const inner = options.inner && new InnerAnnouncing(deps, { ...options.inner, roots, phase })
+  const providing = new Providing(deps, { tables: inner ? [roots, inner.keys] : [roots], phase })
+
+  async function withdraw(cid: CID, { signal }: Abortable = {}): Promise<void> {
+    signal?.throwIfAborted()
+    await Promise.all([inner?.nodes.removeRoot(cid), roots.remove(keysOf(cid).map(positionOf))])
+  }
 
   return {
     worker,
     newRoots,
-    follower: deps.following && new Follower({ ...deps, ...deps.following, roots, phase }),
+    follower,
+    workers: [worker, newRoots, ...(follower ? [follower] : []), ...(inner?.workers ?? [])],
+    provide: (cid, options) => providing.provide(cid, options),
+    isAnnounced: (cid) => providing.isAnnounced(cid),
+    renews: (cid) => keysOf(cid).every((key) => roots.find(positionOf(key))) || inner?.renews(cid) === true,
+    changeScope: (scope) => inner?.changeScope(scope),
     probe: (options) => probe(deps, roots, options),
     size: () => roots.total,
     lateMs() {
@@ -81,13 +119,12 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
     },
     async announce(cid, { signal } = {}) {
       signal?.throwIfAborted()
-      // An identity CID contains its content, so no peer looks it up.
-      if (inlineBytes(cid)) return
-      await Promise.all(dhtKeys(cid.multihash).map((key) => intake.add(key)))
+      const isListed = options.listsRawRoots || mayHaveChildren(cid)
+      await Promise.all([isListed && inner?.nodes.addRoot(cid), ...keysOf(cid).map((key) => intake.add(key))])
     },
-    async withdraw(cid, { signal } = {}) {
-      signal?.throwIfAborted()
-      await Promise.all(dhtKeys(cid.multihash).map((key) => roots.remove(positionOf(key))))
+    withdraw,
+    async retain(isKept, signal) {
+      for await (const root of inner?.nodes.roots(signal) ?? []) if (!isKept(root)) await withdraw(root, { signal })
     },
   }
 }

@@ -10,19 +10,31 @@ import { explore, type Region } from './explore.ts'
 import { isWithin } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 import type { Roots } from './roots.ts'
-import { sendProviderRecords } from './send-records.ts'
+import { type Budget, sendProviderRecords } from './send-records.ts'
 import { postponed, type Root } from './sweep.ts'
 
+interface Parts {
+  roots: Roots
+  phase: number
+  /** Set if `roots` has the keys of inner nodes. */
+  budget?: Budget
+}
+
 export class AnnouncingWorker extends WakeableWorker {
-  readonly name = 'announcing'
+  readonly name: string
   readonly #deps: AnnouncerDeps
   readonly #roots: Roots
   readonly #phase: number
+  readonly #budget: Budget | undefined
+  readonly #noun: string
   #cachedRegion: { region: Region; atMs: number } | undefined
   #currentActivity: string | undefined
 
-  constructor(deps: AnnouncerDeps, { roots, phase }: { roots: Roots; phase: number }) {
+  constructor(deps: AnnouncerDeps, { roots, phase, budget }: Parts) {
     super()
+    this.name = budget ? 'announcing directories and files' : 'announcing'
+    this.#noun = budget ? 'inner node' : 'root'
+    this.#budget = budget
     this.#deps = deps
     this.#roots = roots
     this.#phase = phase
@@ -33,11 +45,16 @@ export class AnnouncingWorker extends WakeableWorker {
     if (total === 0) return 'nothing to announce'
 
     const activity = this.#currentActivity ?? this.#nextActivityText()
-    return `announced ${total - waiting} of ${counted(total, 'root')}; ${activity}`
+    return `announced ${total - waiting} of ${counted(total, this.#noun)}; ${activity}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { dht, clock } = this.#deps
+    if (this.#budget && this.#roots.total === 0) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
+
+    const budgetWaitMs = this.#budget?.waitMs() ?? 0
+    if (budgetWaitMs > 0) return { next: 'later', delayMs: budgetWaitMs }
+
     const nowMs = clock.nowMs()
     const firstDueRoot = this.#roots.firstDue(nowMs)
     if (!firstDueRoot) return this.#waitForNextDue(nowMs)
@@ -90,9 +107,10 @@ export class AnnouncingWorker extends WakeableWorker {
   }
 
   async #announce(roots: Root[], region: Region, signal: AbortSignal): Promise<void> {
-    this.#currentActivity = `announcing ${counted(roots.length, 'root')}`
+    this.#currentActivity = `announcing ${counted(roots.length, this.#noun)}`
     const options = { atATime: routingLimits.sweepServersInFlight, phase: this.#phase, signal }
     const sent = await sendProviderRecords(this.#deps, { roots, region }, options)
+    this.#budget?.spend(sent.records)
 
     // Remove the failed servers, so that the region's remaining roots use the next nearest ones. If at least half
     // failed, drop the cached region, so that it is explored again.

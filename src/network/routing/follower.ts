@@ -18,7 +18,7 @@ import { routingLimits } from './limits.ts'
 import { PassSchedule } from './pass-schedule.ts'
 import { RecordLoss } from './record-loss.ts'
 import type { Roots } from './roots.ts'
-import { type SendDeps, sendProviderRecords } from './send-records.ts'
+import { type Budget, type SendDeps, sendProviderRecords } from './send-records.ts'
 import { lacksHolders, nearest, type Root } from './sweep.ts'
 
 /** Limits the rate of region lookups, and so the cost in a large network, where servers change constantly. */
@@ -52,10 +52,12 @@ type FollowerDeps = ExploreDeps &
     roots: Roots
     /** This peer's offset in the cycle in which announcements are renewed (see `nextSlotMs`). */
     phase: number
+    /** Set if `roots` has the keys of inner nodes. */
+    budget?: Budget
   }
 
 export class Follower extends WakeableWorker {
-  readonly name = 'following the servers of the DHT'
+  readonly name: string
   readonly #deps: FollowerDeps
   readonly #lookupBudget: TokenBucket
   /**
@@ -70,6 +72,7 @@ export class Follower extends WakeableWorker {
 
   constructor(deps: FollowerDeps) {
     super()
+    this.name = `following the servers of the DHT${deps.budget ? ' for directories and files' : ''}`
     this.#deps = deps
     this.#lookupBudget = new TokenBucket(deps.clock, regionRate)
     this.#recordLoss = new RecordLoss(deps)
@@ -127,6 +130,9 @@ export class Follower extends WakeableWorker {
   async #advance(pass: Pass, signal: AbortSignal): Promise<{ pauseMs: number } | 'finished'> {
     const [first, second] = this.#deps.roots.after(pass.after, wholeKeyspace, 2)
     if (!first) return 'finished'
+
+    const budgetWaitMs = this.#deps.budget?.waitMs() ?? 0
+    if (budgetWaitMs > 0) return { pauseMs: budgetWaitMs }
 
     if (pass.region && isWithin(first.position, pass.region.prefix)) {
       await this.#checkBatch(pass, pass.region, first, signal)
@@ -197,6 +203,7 @@ export class Follower extends WakeableWorker {
 
     const options = { atATime: routingLimits.sweepServersInFlight, phase, signal }
     const sent = await sendProviderRecords(this.#deps, { roots: lacking, region }, options)
+    this.#deps.budget?.spend(sent.records)
 
     // Store the new holders but keep the due times, because the records on the earlier holders were not renewed.
     await roots.noteHolders(sent.roots)

@@ -117,7 +117,7 @@ export class NewRoots extends WakeableWorker {
     const [early, final] = await Promise.all([earlySend, sendAfterLookup])
 
     for (const { peer } of early.failed) this.#cachedServers.delete(peer)
-    return final.roots
+    return final.roots.map((sent) => ({ ...sent, acceptedMs: sent.acceptedMs ?? early.roots[0]?.acceptedMs }))
   }
 
   /** The cached servers nearest to a root, as a region. Its empty prefixes stand for the whole keyspace. */

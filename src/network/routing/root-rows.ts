@@ -5,6 +5,7 @@
 // - `due/TIME/POSITION`: the number of the next attempt in one byte, then the root's key. A region's roots are due
 //   together, so finding them takes one range scan per due time.
 // - `held/POSITION`: the DHT servers that have the root's provider record. Written only if follower.ts is in use.
+// - `accepted/POSITION`: when a server last accepted that record. Written like `held/`.
 // - `counts`: how many roots there are, and how many of them are waiting.
 import { encode } from '@ipld/dag-cbor'
 import type { TableOperation } from '../../core/ports.ts'
@@ -26,8 +27,23 @@ export function heldRow(position: Uint8Array): string {
   return `held/${hexOf(position)}`
 }
 
-export function putHolders({ position, holders }: Root): TableOperation[] {
-  return holders ? [{ put: heldRow(position), value: encode(holders) }] : []
+export function acceptedRow(position: Uint8Array): string {
+  return `accepted/${hexOf(position)}`
+}
+
+export function putTime(row: string, timeMs: number): TableOperation {
+  return { put: row, value: Buffer.from(hexTime(timeMs)) }
+}
+
+export function timeIn(value: Uint8Array | undefined): number | undefined {
+  return value && Number.parseInt(Buffer.from(value).toString(), 16)
+}
+
+export function putHolders({ position, holders, acceptedMs }: Root): TableOperation[] {
+  const operations: TableOperation[] = []
+  if (holders) operations.push({ put: heldRow(position), value: encode(holders) })
+  if (acceptedMs !== undefined) operations.push(putTime(acceptedRow(position), acceptedMs))
+  return operations
 }
 
 function dueRow({ dueMs, position }: Root): string {
@@ -36,7 +52,7 @@ function dueRow({ dueMs, position }: Root): string {
 
 export function putRoot(root: Root): TableOperation[] {
   return [
-    { put: rootRow(root.position), value: Buffer.from(hexTime(root.dueMs)) },
+    putTime(rootRow(root.position), root.dueMs),
     { put: dueRow(root), value: Uint8Array.of(root.attempt, ...root.key) },
   ]
 }

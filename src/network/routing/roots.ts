@@ -9,6 +9,7 @@ import type { Deferrable, Table, TableOperation } from '../../core/ports.ts'
 import { hexOf, hexRange, type Prefix } from './keyspace.ts'
 import { routingTimes } from './limits.ts'
 import {
+  acceptedRow,
   dropRoot,
   dueRowsBetween,
   heldRow,
@@ -19,6 +20,7 @@ import {
   rootOf,
   rootRow,
   rootRowsAfter,
+  timeIn,
   timeInDueRow,
 } from './root-rows.ts'
 import type { Root } from './sweep.ts'
@@ -72,14 +74,33 @@ export class Roots {
     return batch.done
   }
 
-  remove(position: Uint8Array): Promise<void> {
+  /** The positions must be distinct. */
+  remove(positions: readonly Uint8Array[], options?: Deferrable): Promise<void> {
     return this.#inTurn(async () => {
-      const storedRoot = this.find(position)
-      if (!storedRoot) return
+      const storedRoots = positions.flatMap((position) => this.find(position) ?? [])
+      if (storedRoots.length === 0) return
 
-      const operations = [...dropRoot(storedRoot), { delete: heldRow(position) }]
-      await this.#write(operations, { total: -1, waiting: isWaiting(storedRoot) ? -1 : 0 })
+      const operations = storedRoots.flatMap((root) => [
+        ...dropRoot(root),
+        { delete: heldRow(root.position) },
+        { delete: acceptedRow(root.position) },
+      ])
+      const counts = { total: -storedRoots.length, waiting: -storedRoots.filter(isWaiting).length }
+      await this.#write(operations, counts, options)
     })
+  }
+
+  /** When a server last accepted the root's record, if one has. */
+  acceptedMs(position: Uint8Array): number | undefined {
+    const root = this.find(position)
+    if (!root) return undefined
+
+    const acceptedMs = timeIn(this.#table.get(acceptedRow(position)))
+    if (acceptedMs !== undefined) return acceptedMs
+
+    // Releases before 0.7.0 stored no such time. A successful announcement is due again within one cycle.
+    const hasHolders = this.#table.get(heldRow(position)) !== undefined
+    return hasHolders && !isWaiting(root) ? root.dueMs - routingTimes.announceEveryMs : undefined
   }
 
   /** Stores the results of announcing these roots. Roots that were removed meanwhile stay removed. */

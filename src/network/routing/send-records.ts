@@ -21,6 +21,14 @@ export interface SendDeps {
   log: Log
 }
 
+/** Paces a worker that announces inner nodes. Roots have no budget. */
+export interface Budget {
+  /** The time until the worker may go on. If it is infinite, the worker is woken when that changes. */
+  waitMs(): number
+  /** Counts one visit to a region, in which this many provider records were sent. */
+  spend(records: number): void
+}
+
 export interface SendOptions {
   /** The number of servers contacted concurrently. */
   atATime: number
@@ -29,6 +37,8 @@ export interface SendOptions {
   signal: AbortSignal
   /** Servers to skip, because another call has sent or is sending them these roots. */
   told?: Set<PeerId>
+  /** The timeout for one server. */
+  serverMs?: number
 }
 
 export interface SendResult {
@@ -50,17 +60,20 @@ export async function sendProviderRecords(
   const { clock, log } = deps
   const { rootsOf, wanted } = assign(roots, [...region.servers.values()], region.spread)
 
+  const startedMs = clock.nowMs()
   const sender = new RecordSender(deps, roots, options)
   await eachOf(rootsOf, options.atATime, ([server, assigned]) => sender.sendTo(server, assigned))
-  const { holdersOf, failed, recordCount } = sender
+  const { holdersOf, accepted, failed, recordCount } = sender
 
   const nowMs = clock.nowMs()
   // Without replicas, the roots go only to hubs, and having no hub is not a failure.
   const isOptional = region.spread?.replicas === 0
   const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, options.phase, nowMs), isOptional }
   const rescheduled: Root[] = []
-  for (const [root, holders] of holdersOf)
-    rescheduled.push({ ...afterAnnouncing(root, holders.length, announced), holders })
+  for (const [root, holders] of holdersOf) {
+    const acceptedMs = accepted.has(root) ? startedMs : undefined
+    rescheduled.push({ ...afterAnnouncing(root, holders.length, announced), holders, acceptedMs })
+  }
 
   log.debug(`announced ${counted(roots.length, 'root')} to ${counted(rootsOf.size - failed.length, 'server')}`)
   return { roots: rescheduled, servers: rootsOf.size, failed, records: recordCount }
@@ -70,17 +83,21 @@ export async function sendProviderRecords(
 class RecordSender {
   /** For each root, the tags of the assigned servers that have it now. */
   readonly holdersOf: Map<Root, number[]>
+  /** The roots that a server has accepted from this sender. */
+  readonly accepted = new Set<Root>()
   readonly failed: Server[] = []
   recordCount = 0
   readonly #deps: SendDeps
   readonly #signal: AbortSignal
   readonly #serversToSkip: Set<PeerId>
+  readonly #serverMs: number
 
-  constructor(deps: SendDeps, roots: Root[], { signal, told = new Set() }: SendOptions) {
+  constructor(deps: SendDeps, roots: Root[], { signal, told = new Set(), serverMs }: SendOptions) {
     this.holdersOf = new Map(roots.map((root) => [root, []]))
     this.#deps = deps
     this.#signal = signal
     this.#serversToSkip = told
+    this.#serverMs = serverMs ?? routingTimes.announceServerMs
   }
 
   /** Sends a server those of its roots that it has not accepted before. Rejects only when the signal aborts. */
@@ -95,8 +112,9 @@ class RecordSender {
     try {
       if (keys.length > 0 && !this.#serversToSkip.has(server.peer)) {
         this.#serversToSkip.add(server.peer)
-        await withDeadline(clock, routingTimes.announceServerMs, `announcing to ${server.peer}`, add, { signal })
+        await withDeadline(clock, this.#serverMs, `announcing to ${server.peer}`, add, { signal })
         this.recordCount += keys.length
+        for (const root of notYetAccepted) this.accepted.add(root)
       }
       for (const root of assigned) this.holdersOf.get(root)!.push(tag)
     } catch (error) {

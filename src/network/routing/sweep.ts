@@ -28,6 +28,8 @@ export interface Root {
   attempt: number
   /** The tags (`tagOf`) of the servers that have accepted it. It is not sent to them again. */
   holders?: readonly number[] | undefined
+  /** In the result of an announcement: the wall time at which it began, if a server has accepted the record in it. */
+  acceptedMs?: number | undefined
 }
 
 /** Identifies a server by the last 32 bits of its position, since its neighbors share the leading bits. */

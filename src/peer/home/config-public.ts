@@ -1,11 +1,13 @@
-// The settings of the second host, with which a member serves published content. They are part of `configKeys`.
-import { textList } from './config-parsers.ts'
+// The settings of the second host, with which a member serves published content, and of what the open network is told.
+// They are part of `configKeys`.
+import { oneOf, textList } from './config-parsers.ts'
 
 export interface PublicConfig {
   /** Empty if this machine serves no published content. */
   readonly 'public.listen': readonly string[]
   readonly 'public.bootstrap': readonly string[]
   readonly 'public.announce': readonly string[]
+  readonly provide: 'roots' | 'files'
 }
 
 export const publicKeys = {
@@ -28,5 +30,12 @@ export const publicKeys = {
     fallback: [],
     explain: 'multiaddrs to advertise instead of those of `public.listen`, such as /dns4/home.example/tcp/4001',
     parse: textList,
+  },
+  provide: {
+    atOnce: true,
+    fallback: 'files',
+    explain:
+      'what is announced in the open network: `roots` of pins and publications, or also their directories and `files`',
+    ...oneOf(['roots', 'files']),
   },
 } as const

@@ -329,6 +329,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   NO_PEER: [noPeer, 503],
   NO_THUMBNAIL: [failed, 422],
   THUMBNAILS_BUSY: [failed, 503],
+  NOT_ANNOUNCED: [failed, 503],
   NOT_PINNED: [notFound, 404],
   NOT_REMOVED: [notFound, 404],
   NOT_PROVIDED: [notFound, 404],

@@ -10,6 +10,7 @@ import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
 import { Block, digestOf, inlineBytes, sha256Code } from '../../core/block.ts'
 import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { NodeError } from '../home/errors.ts'
+import { notPublic } from '../node/public-pins.ts'
 import { contentOf, rootOf } from '../operations/content.ts'
 import { requireUnnamed } from '../operations/names.ts'
 import { pinContent, pinStatus, unpinContent } from '../operations/pins.ts'
@@ -190,7 +191,10 @@ export async function provide(context: RpcContext, path: string): Promise<void> 
   const { root } = await resolveIpfsPath(context, path)
   if (!deps.store.has(root)) throw new NodeError('NOT_PROVIDED', `block ${root} not found locally, cannot provide`)
 
-  const { dht } = deps.needOnline().host
+  const { host, components } = deps.needOnline()
+  if (components.publicPins?.hasBlock(root) === false) throw notPublic(root)
+
+  const { dht } = host
   const key = root.multihash.bytes
   const servers = await dht.closest(key, { signal })
   const results = await Promise.allSettled(servers.map((server) => dht.addProviders(server, [key], { signal })))

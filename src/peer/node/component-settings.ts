@@ -44,6 +44,7 @@ export async function changeParts(
   collecting.capacity = config.capacity
   collecting.cacheBytes = config['cache.size']
 
+  components.announcer.changeScope(config.provide)
   components.records.change(config)
   components.changePins(replicaSettingsOf(config))
   components.exchange.change(ratesOf(config))

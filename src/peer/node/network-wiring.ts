@@ -4,13 +4,15 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Worker } from '../../base/worker.ts'
+import { entriesBelow } from '../../content/files/read/entries.ts'
 import type { Pins } from '../../content/pins/pins.ts'
-import type { PinsDeps } from '../../content/pins/ports.ts'
+import type { PinsDeps, Roots } from '../../content/pins/ports.ts'
 import { membersOnly } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Dht, FindProviders, HttpsGet, LinksOf, Membership, Table } from '../../core/ports.ts'
 import { type Exchange, type ExchangeOptions, openExchange } from '../../network/exchange/exchange.ts'
 import { type Announcer, openAnnouncer } from '../../network/routing/announcer.ts'
+import type { ProvideScope } from '../../network/routing/announcer-deps.ts'
 import { providerSearch } from '../../network/routing/find.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
@@ -21,6 +23,7 @@ import type { PublicPins } from './public-pins.ts'
 interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'signer' | 'clock' | 'random' | 'log'> {
   dht: Dht
   store: PinsDeps['store']
+  roots: Pick<Roots, 'has'>
   tables: { announcements: Table; ipns: Table }
   linksOf: LinksOf
   hubs?: HubIndex
@@ -28,7 +31,7 @@ interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'sig
   publicPins?: PublicPins | undefined
 }
 
-type NetworkSettings = ExchangeOptions & { private: boolean }
+type NetworkSettings = ExchangeOptions & { private: boolean; provide?: ProvideScope }
 
 interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pick<Pins, 'holders'> {
   blocksToServe: BlockStore
@@ -92,7 +95,7 @@ export async function openFetching(
 }
 
 export async function openPublishing(
-  { dht, network, tables, signer, clock, random, log, publicPins }: NetworkPorts,
+  { dht, network, store, roots, tables, signer, clock, random, log, publicPins }: NetworkPorts,
   settings: NetworkSettings,
   membership: Membership,
 ): Promise<{ announcer: Announcer; ipns: Ipns; workers: Worker[] }> {
@@ -105,11 +108,25 @@ export async function openPublishing(
   const followName = (signal: AbortSignal) => ipns.follow(signal)
   const following = watchServers && { servers: watchServers, followName }
   const cluster = settings.private ? { membership, network } : undefined
-  const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster })
+  const childrenOf = (cid: CID, signal: AbortSignal) => entriesBelow(store, cid, signal)
+  const inner = settings.private ? undefined : { childrenOf, scope: settings.provide ?? 'files' }
+  const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster }, { inner })
   const announcer = publicPins?.guard(baseAnnouncer) ?? baseAnnouncer
 
-  const workers: Worker[] = [announcer.worker, announcer.newRoots]
-  if (announcer.follower) workers.push(announcer.follower)
-  workers.push(ipns)
+  const workers = [...announcer.workers, ipns]
+  // Pins are not the only roots, so any root counts as kept until its block has been collected.
+  if (inner) workers.push(withdrawReleased(announcer, (root) => roots.has(root) || store.has(root)))
   return { announcer, ipns, workers }
+}
+
+/** Withdraws the roots that were unpinned while no peer was running. It checks them once. */
+function withdrawReleased(announcer: Announcer, isKept: (root: CID) => boolean): Worker {
+  return {
+    name: 'looking for what is no longer kept',
+    status: () => 'withdraws the announcements of content that has been deleted',
+    async step(signal) {
+      await announcer.retain(isKept, signal)
+      return { next: 'never' }
+    },
+  }
 }

@@ -11,12 +11,18 @@ import type { Store } from '../../content/store/open.ts'
 import { codecs } from '../../core/block.ts'
 import type { LinksOf } from '../../core/ports.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
+import { NodeError } from '../home/errors.ts'
 import { clusterTables } from '../home/tables.ts'
 
 interface PublicPinsDeps {
   store: Pick<Store, 'get' | 'pins' | 'table'>
   linksOf: LinksOf
   log: CountingLog
+}
+
+export function notPublic(cid: CID): NodeError {
+  const why = "this home directory has a cluster's content, so only pins added in the open network are announced"
+  return new NodeError('NOT_PROVIDED', `${cid} is not public: ${why}`)
 }
 
 export class PublicPins {
@@ -46,7 +52,14 @@ export class PublicPins {
       await announcer.announce(root, options)
     }
 
-    return { ...announcer, announce }
+    const provide: Announcer['provide'] = async (cid, options) => {
+      if (this.#isPublic(cid)) await this.#allowBlocksOf(cid, options ?? {})
+      if (!this.hasBlock(cid)) throw notPublic(cid)
+
+      await announcer.provide(cid, options)
+    }
+
+    return { ...announcer, announce, provide }
   }
 
   #isPublic(root: CID): boolean {

@@ -15,7 +15,7 @@ import type { NameResolvers } from './refs.ts'
 export const cacheOnlyReads = new Set(['cat', 'ls', 'gateway', 'link download'])
 
 /** Operations that would reveal a CID to other machines, and so are refused for content of private folders. */
-export const revealingOperations = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
+export const revealingOperations = new Set(['pin add', 'pin rm', 'pin restore', 'status', 'provide'])
 
 /** In these operations a CID means an existing pin, even if a private folder has the same file. */
 const existingPinOperations = new Set(['pin rm', 'pin restore', 'status'])

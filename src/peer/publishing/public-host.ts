@@ -4,9 +4,10 @@
 import type { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
+import { entriesBelow } from '../../content/files/read/entries.ts'
 import { StoreError } from '../../content/store/errors.ts'
 import { keyOfBlock } from '../../core/block.ts'
-import type { BlockStore } from '../../core/ports.ts'
+import type { BlockStore, Table } from '../../core/ports.ts'
 import { openExchange } from '../../network/exchange/exchange.ts'
 import { ThrottleShare } from '../../network/exchange/throttle.ts'
 import { type Throttles, throttledNetwork } from '../../network/exchange/throttled-network.ts'
@@ -24,6 +25,12 @@ export interface PublicHost extends AsyncDisposable, Pick<Host, 'network' | 'dht
   readonly announcer: Announcer
   /** Serves these blocks, given by `keyOfBlock`, until the returned function is called. */
   show(keys: readonly string[]): () => void
+  isShown(cid: CID): boolean
+  /**
+   * Withdraws the roots that were unpublished while this host was closed, and then starts the announcer. After a
+   * success, further calls do nothing.
+   */
+  startAnnouncing(isServed: (root: CID) => boolean, signal: AbortSignal): Promise<void>
 }
 
 type PublicHostDeps = Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log'>
@@ -40,25 +47,64 @@ export async function openPublicHost(deps: PublicHostDeps, config: Config, throt
 
   // Publications may share blocks, so each block has a reference count.
   const counts = new Map<string, number>()
-  const shown = viewOf(store, (cid) => counts.has(keyOfBlock(cid)))
+  const isShown = (cid: CID): boolean => counts.has(keyOfBlock(cid))
+  const shown = viewOf(store, isShown)
   const serving = { store: shown, linksOf, findProviders: async function* () {}, clock, log }
   const upload = new ThrottleShare(deps, throttles.upload)
   scope.use(await openExchange({ ...serving, network: throttledNetwork(network, { ...throttles, upload }) }))
 
-  // Roots may have been unpublished while this host was closed, and its addresses may have changed.
   const table = store.table('public-announcements')
-  await clearTable(table)
+  await clearIfMoved(table, [
+    network.self,
+    config['public.listen'],
+    config['public.announce'],
+    config['public.bootstrap'],
+  ])
 
   const following = { servers: dht.watch, followName: async () => [] }
-  const announcer = await openAnnouncer({ dht, self: network.self, table, following, clock, random, log })
-  runWorkers(scope, { clock, log }, [announcer.worker, announcer.newRoots, announcer.follower ?? []].flat())
+  const childrenOf = (cid: CID, signal: AbortSignal) => entriesBelow(store, cid, signal)
+  const announcer = await openAnnouncer(
+    { dht, self: network.self, table, following, clock, random, log },
+    { inner: { childrenOf, scope: config.provide }, listsRawRoots: true },
+  )
+
+  const announcing = scope.use(new Scope())
+  let isAnnouncing = false
+  const startAnnouncing: PublicHost['startAnnouncing'] = async (isServed, signal) => {
+    if (isAnnouncing) return
+    await announcer.retain(isServed, signal)
+    runWorkers(announcing, { clock, log }, announcer.workers)
+    isAnnouncing = true
+  }
 
   const show = (keys: readonly string[]): (() => void) => {
     addCounts(counts, keys, 1)
     return () => addCounts(counts, keys, -1)
   }
   const closing = scope.move()
-  return { network, dht, reach, announcer, show, [Symbol.asyncDispose]: () => closing.close() }
+  return {
+    network,
+    dht,
+    reach,
+    announcer,
+    show,
+    isShown,
+    startAnnouncing,
+    [Symbol.asyncDispose]: () => closing.close(),
+  }
+}
+
+/** Starts the announcements over if the earlier records name another identity or address, or are in another DHT. */
+async function clearIfMoved(table: Table, place: unknown): Promise<void> {
+  const row = 'place'
+  const value = Buffer.from(JSON.stringify(place))
+  const stored = table.get(row)
+  if (stored && value.equals(stored)) return
+
+  // Delete the row first, so that an interrupted clearing is repeated even if the settings are changed back.
+  await table.write([{ delete: row }])
+  await clearTable(table)
+  await table.write([{ put: row, value }])
 }
 
 function publicOptions(config: Config, identity: Uint8Array): HostOptions {

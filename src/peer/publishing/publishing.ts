@@ -19,6 +19,8 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Calls } from '../../core/ports.ts'
 import { may } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
+import { RoutingError } from '../../network/routing/errors.ts'
+import { provideTimes } from '../../network/routing/provide-limits.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
@@ -32,11 +34,14 @@ import {
   publishingProtocol,
   type Question,
   questions,
+  type RecordState,
   type Report,
+  recordStateOf,
   reports,
   servingOf,
   stateOf,
   unconfirmedOf,
+  whyUnannounced,
 } from './reports.ts'
 import { hasPublicCopies, PublicServer } from './server.ts'
 
@@ -113,13 +118,56 @@ export class Publishing {
       return { cid: cid.toString(), ...unconfirmedOf(answers) }
     })
 
+  /** Whether this CID is the root of a publication, as far as the members that answer know. */
+  async isPublished(root: CID, signal: AbortSignal): Promise<boolean> {
+    const { records, ledger } = requireMember(this.#deps.needOnline().components)
+    const found = acceptPartial(await records.get(publicationKey(root), { signal }))
+    return publicationOf(found, ledger) !== undefined
+  }
+
+  /** Asks the members whether one of them serves the block to the open network, and has announced it. */
+  async isAnnounced(cid: CID, signal: AbortSignal): Promise<boolean> {
+    const answers = await this.#askAll({ cids: [cid], hasChanged: false, isUrgent: false }, signal)
+    return isAccepted(recordStateOf(answers))
+  }
+
+  /**
+   * Has the serving members announce a block of a publication, and waits until one has. They refuse any other block, so
+   * this publishes nothing. `root` is the CID from which a path led to it. Throws NOT_PROVIDED and NOT_ANNOUNCED.
+   */
+  async provide({ cid, root }: { cid: CID; root: CID }, signal: AbortSignal): Promise<{ isRenewed: boolean }> {
+    const { clock } = this.#deps
+    const startedMs = clock.monotonicMs()
+    const isRootPublished = await this.isPublished(root, signal)
+
+    for (;;) {
+      const answers = await this.#askAll({ cids: [cid], hasChanged: false, isUrgent: true }, signal)
+      const state = recordStateOf(answers)
+      if (isAccepted(state)) return { isRenewed: state === 'renewed' }
+
+      if (state === 'absent' && !isRootPublished) {
+        const advice = `members need no announcement, and '${commands.publish(`${cid}`)}' makes it public`
+        throw new NodeError('NOT_PROVIDED', `no member that answers serves ${cid} as published content; ${advice}`)
+      }
+
+      if (clock.monotonicMs() - startedMs >= patienceMs(answers)) {
+        const why = `${cid} could not be announced: ${whyUnannounced(answers)}`
+        throw new RoutingError('NOT_ANNOUNCED', why, { retryable: true })
+      }
+      await sleep(clock, settlePollMs, signal)
+    }
+  }
+
   async *#list(signal: AbortSignal): AsyncGenerator<Published> {
     const { records, ledger } = requireMember(this.#deps.needOnline().components)
     const listing = await listRecords(records, { signal })
     const publications = acceptPartial(listing).flatMap((found) => publicationOf(found, ledger) ?? [])
 
     for (const chunk of chunksOf(publications, askedMax)) {
-      const answers = await this.#askAll({ cids: chunk.map(({ cid }) => cid), hasChanged: false }, signal)
+      const answers = await this.#askAll(
+        { cids: chunk.map(({ cid }) => cid), hasChanged: false, isUrgent: false },
+        signal,
+      )
       yield* chunk.map((publication, at) => infoOf(publication, answers, at))
     }
 
@@ -138,7 +186,7 @@ export class Publishing {
     const untilMs = clock.monotonicMs() + settleMs
 
     for (let round = 0; ; round++) {
-      const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0 }, signal, silent)
+      const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0, isUrgent: false }, signal, silent)
       const isSettled = !answers.some((answer) => transientStates.includes(stateOf(answer).kind))
       if (clock.monotonicMs() >= untilMs || isSettled) return answers
 
@@ -172,9 +220,10 @@ export class Publishing {
     )
   }
 
-  #answer({ cids, hasChanged }: Question): Promise<Report> {
+  #answer({ cids, hasChanged, isUrgent }: Question): Promise<Report> {
     return this.#turns.run(async () => {
       if (hasChanged) this.#server?.wake()
+      if (isUrgent) for (const cid of cids) this.#server?.provideSoon(cid)
 
       return this.#server?.report(cids) ?? { kind: 'off' }
     })
@@ -196,6 +245,8 @@ export class Publishing {
     let appliedSettings: string | undefined
 
     const update = (): void => {
+      this.#server?.followScope()
+
       const { config } = lifecycle
       const isMember = members.standing === 'member'
       const isServing = isMember && config['public.listen'].length > 0 && may(ledger, members.self, 'writeRecords')
@@ -246,6 +297,18 @@ export class Publishing {
     await using _server = this.#server
     this.#server = undefined
   }
+}
+
+function isAccepted(state: RecordState): boolean {
+  return state === 'once' || state === 'renewed'
+}
+
+/** How long `provide` waits. It does not wait at all if no member is set up to serve. */
+function patienceMs(answers: readonly Answer[]): number {
+  if (answers.every(({ report }) => report.kind === 'off')) return 0
+
+  const hasDht = answers.some(({ report }) => report.kind === 'listening' && report.hasDht)
+  return hasDht ? provideTimes.provideMs : provideTimes.provideAloneMs
 }
 
 function infoOf({ cid, ref, sinceMs }: Publication, answers: readonly Answer[], at = 0): Published {

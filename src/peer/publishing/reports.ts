@@ -2,7 +2,7 @@
 import * as commands from '../../advice/commands.ts'
 import type { Published } from '../../api/publishing.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { cid, flag, list, map, maps, message, sentence, type TypeOf } from '../../core/shapes.ts'
+import { cid, flag, list, map, maps, maybe, message, sentence, type TypeOf, word } from '../../core/shapes.ts'
 import { NodeError } from '../home/errors.ts'
 
 export const publishingProtocol = '/potluck/publishing/1.0.0'
@@ -16,6 +16,10 @@ const why = sentence('reason', textMax)
 const copyState = maps('copy', 'kind', { unknown: {}, fetching: {}, serving: {}, failing: { why } })
 export type CopyState = TypeOf<typeof copyState>
 
+/** `absent`: the block is in no publication that this member serves. `once`: its record is not renewed. */
+const recordState = word('state of a provider record', ['absent', 'waiting', 'once', 'renewed'])
+export type RecordState = TypeOf<typeof recordState>
+
 const report = maps('report', 'kind', {
   off: {},
   starting: {},
@@ -26,6 +30,8 @@ const report = maps('report', 'kind', {
     isUnreachable: flag,
     /** In the order of the question. */
     copies: list('list of copies', copyState, askedMax),
+    /** In the same order. Releases before 0.7.0 do not send it. */
+    records: maybe(list('list of provider records', recordState, askedMax)),
   },
 })
 export type Report = TypeOf<typeof report>
@@ -33,8 +39,11 @@ export type Report = TypeOf<typeof report>
 const refuse = (what: string): Error => new NodeError('REQUEST_INVALID', `a member sent ${what}`)
 export const reports = message(report, { refuse })
 
-/** `hasChanged`: the sender has just written these records, so the receiver should read them again. */
-const question = map('question', { cids: list('list of CIDs', cid('CID'), askedMax), hasChanged: flag })
+/**
+ * `hasChanged`: the sender has just written these records, so the receiver should read them again. `isUrgent`: a user
+ * waits for these CIDs to be announced.
+ */
+const question = map('question', { cids: list('list of CIDs', cid('CID'), askedMax), hasChanged: flag, isUrgent: flag })
 export type Question = TypeOf<typeof question>
 export const questions = message(question, { refuse })
 
@@ -47,6 +56,24 @@ export interface Answer {
 /** What a member does with the CID at this index of the question. */
 export function stateOf({ report }: Answer, at = 0): CopyState | { kind: 'off' | 'starting' | 'silent' } {
   return report.kind === 'listening' ? (report.copies[at] ?? { kind: 'unknown' }) : report
+}
+
+/** The most that any member has done for the provider record of the question's first CID. */
+export function recordStateOf(answers: readonly Answer[]): RecordState {
+  const states = answers.map(({ report }) => (report.kind === 'listening' ? report.records?.[0] : undefined))
+  return (['renewed', 'once', 'waiting'] as const).find((state) => states.includes(state)) ?? 'absent'
+}
+
+/** Why no member has announced the question's first CID. */
+export function whyUnannounced(answers: readonly Answer[]): string {
+  const hosts = answers.map(({ report }) => report).filter((report) => report.kind === 'listening')
+  const showing = hosts.filter(({ records }) => records && records[0] !== 'absent')
+
+  if (showing.some(({ hasDht }) => hasDht)) return 'no DHT server or hub has accepted the record'
+  if (showing.length > 0) return "no DHT server or hub is reachable; check 'public.bootstrap' on the serving members"
+  if (hosts.some(({ records }) => !records))
+    return 'a serving member runs a release before 0.7.0, and cannot confirm it'
+  return whyUnserved(answers, 0)
 }
 
 export function servingOf(answers: readonly Answer[], at = 0): Pick<Published, 'servers' | 'addresses' | 'note'> {

@@ -3,18 +3,20 @@
 // publication ends, its copy is first hidden, then withdrawn from the DHT, and finally released.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { Lru } from '../../base/lru.ts'
 import { Scope } from '../../base/scope.ts'
 import { Slots } from '../../base/slots.ts'
 import { runWorkers, type StepResult, WakeableWorker, WorkerLoop, whileActive } from '../../base/worker.ts'
 import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
 import type { Found } from '../../content/records/types.ts'
+import { keyOfBlock } from '../../core/block.ts'
 import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
 import type { Config } from '../home/config.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { openPublicHost, type PublicHost } from './public-host.ts'
 import { laterRecord, listRecords, publicationOf } from './record.ts'
-import { addressesMax, type Report } from './reports.ts'
+import { addressesMax, type RecordState, type Report } from './reports.ts'
 import { rootPrefix, ServedCopy, untilWoken } from './served-copy.ts'
 
 /** How often the records are listed. Changes arrive through a watch, so listings only make up for lost messages. */
@@ -25,6 +27,8 @@ const listRestMs = 1_000
 const fetchesMax = 4
 /** How many records' latest versions are remembered. One matters only until every member that stores it has it. */
 const versionsMax = 10_000
+/** Concurrent announcements that users wait for. A member whose request is left out repeats it. */
+const urgentMax = 16
 /** The roots of copies that are no longer served, and wait for their release. */
 const endedPrefix = 'unpublished/'
 
@@ -54,6 +58,9 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   readonly #hidden: Served[] = []
   /** The latest known version of each record, which keeps an outdated answer from reviving a publication. */
   readonly #latestRecords = new Lru<string, Found>(versionsMax)
+  /** The running announcements that users wait for, by `keyOfBlock`. */
+  readonly #urgent = new Map<string, Promise<unknown>>()
+  readonly #closed = new AbortController()
   #host: PublicHost | undefined
   #failure: string | undefined
 
@@ -94,7 +101,9 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
     }
 
     this.#host ??= await this.#openHost()
+    this.followScope()
     await this.#list(signal)
+    await this.#host.startAnnouncing((cid) => this.#isServed(cid), signal)
     await this.#release(signal)
 
     return whileActive(relistMs)
@@ -110,7 +119,33 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
       hasDht: this.#host.dht.size() > 0,
       isUnreachable: this.#host.reach().kind === 'unreachable',
       copies: cids.map((cid) => this.#served.get(publicationKey(cid))?.copy.state ?? { kind: 'unknown' }),
+      records: cids.map((cid) => this.#recordStateOf(cid)),
     }
+  }
+
+  /** Applies the setting `provide`. */
+  followScope(): void {
+    this.#host?.announcer.changeScope(this.#deps.config().provide)
+  }
+
+  /** Begins to announce a CID, if its block is published and has no record yet. */
+  provideSoon(cid: CID): void {
+    const key = keyOfBlock(cid)
+    const isBusy = this.#urgent.has(key) || this.#urgent.size >= urgentMax
+    if (isBusy || this.#recordStateOf(cid) !== 'waiting') return
+
+    const { signal } = this.#closed
+    const providing = this.#host!.announcer.provide(cid, { signal })
+      .catch(logged(this.#deps.log, 'announce published content', signal))
+      .finally(() => this.#urgent.delete(key))
+    this.#urgent.set(key, providing)
+  }
+
+  #recordStateOf(cid: CID): RecordState {
+    const host = this.#host
+    if (!host?.isShown(cid)) return 'absent'
+    if (!host.announcer.isAnnounced(cid)) return 'waiting'
+    return host.announcer.renews(cid) ? 'renewed' : 'once'
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -254,7 +289,8 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   async #close(): Promise<void> {
     for (const key of this.#served.keys()) this.#end(key)
 
-    await Promise.all(this.#hidden.map(({ loop }) => loop.stop()))
+    this.#closed.abort(new Error('the public host closes'))
+    await Promise.all([...this.#urgent.values(), ...this.#hidden.map(({ loop }) => loop.stop())])
     await this.#host?.[Symbol.asyncDispose]()
   }
 }

@@ -189,6 +189,19 @@ for (const [caller, call] of Object.entries(callers))
       }
     })
 
+test('provide makes nothing public', async () => {
+  const { cid } = await owner.add(Buffer.from('a secret pin'))
+  const published = await Array.fromAsync(owner.publishList())
+  const refused = { code: /^(NOT_PROVIDED|REQUEST_INVALID|REF_INVALID)$/ }
+
+  for (const call of Object.values(callers))
+    for (const ref of [cid, 'club/docs/deep/secret.late', 'diary/open.txt', at('with-home/home')])
+      await assert.rejects(call({ route: 'provide', command: 'provide', flags: [] }, ref), refused, ref)
+
+  assert.deepEqual(await Array.fromAsync(owner.publishList()), published)
+  assert.equal((await owner.status(cid)).announced, false)
+})
+
 test('a refusal shows how to spell each meaning, and equal content is not refused', async () => {
   const { code, stderr } = await runToEnd('link', 'photos/')
   assert.equal(code, 2)

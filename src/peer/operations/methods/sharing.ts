@@ -2,10 +2,18 @@
 // src/peer/tickets and src/peer/publishing.
 import type { Peer } from '../../../api/operations.ts'
 import type { PeerParts } from '../assembly/parts.ts'
+import { provide } from '../providing.ts'
 
-export type SharingMethods = Pick<Peer, 'send' | 'sendTo' | 'follows' | 'publish' | 'publishList' | 'unpublish'>
+export type SharingMethods = Pick<
+  Peer,
+  'send' | 'sendTo' | 'follows' | 'publish' | 'publishList' | 'unpublish' | 'provide'
+>
 
-export function sharingMethods({ tickets, publishing }: Pick<PeerParts, 'tickets' | 'publishing'>): SharingMethods {
+type Deps = Pick<PeerParts, 'tickets' | 'publishing' | 'state' | 'operations' | 'reading'>
+
+export function sharingMethods(deps: Deps): SharingMethods {
+  const { tickets, publishing } = deps
+
   return {
     send: (path, options) => tickets.send(path, options),
     sendTo: (path, ticket, options) => tickets.sendTo(path, ticket, options),
@@ -14,5 +22,6 @@ export function sharingMethods({ tickets, publishing }: Pick<PeerParts, 'tickets
     publish: (ref, options) => publishing.publish(ref, options),
     publishList: (options) => publishing.list(options),
     unpublish: (cid, options) => publishing.unpublish(cid, options),
+    provide: (ref, options) => provide(deps, ref, options),
   }
 }

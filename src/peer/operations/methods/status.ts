@@ -1,7 +1,9 @@
 // A peer's `status`, which reports on the whole peer, on one pin, or on what a change of the cluster would do.
+import type { CID } from 'multiformats/cid'
 import type { PreviewOptions, Status } from '../../../api/peer.ts'
 import type { PinInfo, PreviewInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
@@ -12,11 +14,22 @@ import { rootOf } from '../content.ts'
 import { uploadsEnding } from '../leaving.ts'
 import { pinStatus } from '../pins.ts'
 import { previewChange } from '../preview.ts'
+import { isAnnounced, isOffered } from '../providing.ts'
 import { wholeStatus } from '../status.ts'
 
 type Deps = Pick<
   PeerParts,
-  'ports' | 'state' | 'operations' | 'reading' | 'keys' | 'uploads' | 'mounts' | 'monitor' | 'page' | 'startedMs'
+  | 'ports'
+  | 'state'
+  | 'operations'
+  | 'reading'
+  | 'keys'
+  | 'uploads'
+  | 'mounts'
+  | 'monitor'
+  | 'page'
+  | 'startedMs'
+  | 'publishing'
 >
 
 export interface StatusMethod {
@@ -56,13 +69,48 @@ function statusOfPeer(deps: Deps, options: Abortable): Promise<Status> {
   })
 }
 
-function statusOfPin({ state, reading }: Deps, ref: string, options: Abortable): Promise<PinInfo> {
+function statusOfPin(deps: Deps, ref: string, options: Abortable): Promise<PinInfo> {
+  const { state, reading } = deps
   const pinning = state.pinning()
 
   return reading.run(ref, 'status', options, async (content, resolved, signal) => {
-    const root = await rootOf(content, resolved, signal)
-    return pinStatus(pinning, root, { signal })
+    const { root } = resolved
+    const cid = await rootOf(content, resolved, signal)
+
+    // Both may wait for a silent member, so they run together.
+    const [status, announcement] = await Promise.allSettled([
+      pinStatus(pinning, cid, { signal }),
+      announcementOf(deps, { cid, root }, signal),
+    ])
+    signal.throwIfAborted()
+    // If too few members answer, there is no evidence. That must not hide the state of the copies.
+    const announced = announcement.status === 'fulfilled' ? announcement.value : undefined
+
+    if (status.status === 'fulfilled')
+      return { ...status.value, ...(state.online() && { announced: announced === true }) }
+    if (announced === undefined || codeOf(status.reason) !== 'NOT_PINNED') throw status.reason
+
+    // A bare CID stays an error, by which programs learn that they have to pin it.
+    if (cid.equals(root)) {
+      if (!announced) throw status.reason
+      throw new NodeError('NOT_PINNED', `${sentenceOf(status.reason)}; it is announced, though`)
+    }
+
+    const { label: _label, alsoAs: _alsoAs, ...enclosing } = await pinStatus(pinning, root, { signal })
+    return { ...enclosing, cid: cid.toString(), within: enclosing.cid, announced }
   })
+}
+
+/** Whether `cid`, to which a path from `root` leads, is announced. Undefined if it is not offered to strangers. */
+async function announcementOf(
+  deps: Deps,
+  { cid, root }: { cid: CID; root: CID },
+  signal: AbortSignal,
+): Promise<boolean | undefined> {
+  const candidates = cid.equals(root) ? [root] : [root, cid]
+  const offers = await Promise.all(candidates.map((candidate) => isOffered(deps, candidate, signal)))
+
+  return offers.includes(true) ? await isAnnounced(deps, cid, signal) : undefined
 }
 
 function statusAfterChange(deps: Deps, preview: string, options: Abortable): Promise<PreviewInfo> {
