@@ -70,7 +70,7 @@ export class InnerAnnouncing implements Budget {
 
     // Without servers, the worker waits for those, in a way that lets an idle peer rest.
     const hasDueRoot = dht.size() > 0 && this.#roots.firstDue(clock.nowMs()) !== undefined
-    if (hasDueRoot || this.nodes.hasDrops) return provideTimes.innerBatchMs
+    if (hasDueRoot || this.nodes.hasDrops) return provideTimes.innerPauseMs
     return Math.ceil(this.#records.waitMs(0))
   }
 

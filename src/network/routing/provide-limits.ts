@@ -16,8 +16,10 @@ export const provideLimits = {
 export const provideTimes = {
   /** How long DHT servers keep a provider record. */
   recordLifetimeMs: 48 * 3_600_000,
-  /** Inner nodes that are found within this time are sent together. It is also their pause while a root is due. */
+  /** Inner nodes that are found within this time are sent together. */
   innerBatchMs: 1_000,
+  /** Their pause while a root is due. New roots are due at whole seconds, which a pause of 1 s would hit every time. */
+  innerPauseMs: 300,
   /** The timeout of `provide`. It allows for a second attempt after a slow lookup. */
   provideMs: 60_000,
   /** The timeout of `provide` on a peer that knows no server. One that has just started finds some within this time. */
