@@ -17,7 +17,7 @@ const localOperations = [
   ...['get', 'gc', 'verify', 'pinOrphans', 'wait', 'events', 'doctor', 'config', 'stop', 'stopCheck', 'ui', 'setup'],
   ...['peers', 'connect', 'members', 'machines', 'invite', 'friendPreview', 'join', 'joinPreview', 'leave'],
   ...['forget', 'recover', 'role', 'rotate', 'names.policy', 'names.publish'],
-  ...['send', 'sendTo', 'follows', 'publish', 'publishList', 'unpublish'],
+  ...['send', 'sendTo', 'follows', 'publish', 'publishList', 'unpublish', 'provide'],
 ]
 
 /** The options of offered operations that stay local, each with a valid value. */
