@@ -15,6 +15,7 @@ const programGroups: Groups = {
     stat: 'show the type and size of content',
     dag: 'store and read DAG nodes, which link to other content',
     find: 'list the peers that provide a CID',
+    provide: 'announce content in the open network, and wait for that',
     pin: 'manage pins, which keep content replicated',
     name: 'manage names for content and short texts',
     ipns: 'watch an IPNS name',
