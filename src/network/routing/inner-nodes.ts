@@ -45,6 +45,9 @@ type Top = [root: CID, visitRow: string]
 /** A step ends after this many nodes and links, so that a large DAG does not hold up the peer's other work. */
 const workPerStep = 1_000
 const stepRestMs = 20
+/** The rest once the queues are empty. It lets a stream of small adds share the cost of a step. */
+const gatherMs = 250
+const rowsPerBatch = 50
 const rootsPerSlice = 500
 
 export class InnerNodes extends WakeableWorker {
@@ -54,6 +57,8 @@ export class InnerNodes extends WakeableWorker {
   readonly #turns = new Turns()
   #queuedCount = 0
   #hasRetriedUnread = false
+  /** Whether the last step has left work for the next. */
+  #hasMore = true
 
   constructor(deps: InnerNodesDeps) {
     super()
@@ -69,6 +74,10 @@ export class InnerNodes extends WakeableWorker {
     return this.#deps.keys.total >= provideLimits.innerNodesMax
   }
 
+  get #mayVisit(): boolean {
+    return this.#deps.isEnabled() && !this.#isFull
+  }
+
   status(): string {
     if (!this.#deps.isEnabled()) return 'only roots are announced'
     if (!this.#first('visit')) return 'all are listed'
@@ -76,7 +85,7 @@ export class InnerNodes extends WakeableWorker {
   }
 
   restMs(): number {
-    return stepRestMs
+    return this.#hasMore ? stepRestMs : gatherMs
   }
 
   /** Whether the node is below a root, and so is announced regularly. */
@@ -126,29 +135,35 @@ export class InnerNodes extends WakeableWorker {
 
     let work = 0
     while (work < workPerStep) {
-      signal.throwIfAborted()
-      const linkCount = await this.#processNext(signal)
-      if (linkCount === undefined) break
-      work += 1 + linkCount
+      const done = await this.#processBatch(workPerStep - work, signal)
+      if (done === 0) break
+      work += done
     }
 
+    this.#hasMore = work >= workPerStep
     if (work > 0) this.#deps.onProgress()
-    return work < workPerStep ? { next: 'later', delayMs: Number.POSITIVE_INFINITY } : { next: 'now' }
+    return this.#hasMore ? { next: 'now' } : { next: 'later', delayMs: Number.POSITIVE_INFINITY }
   }
 
-  /** Returns the number of links that it has handled, or undefined if there is nothing to do. */
-  async #processNext(signal: AbortSignal): Promise<number | undefined> {
+  /** Handles the first rows of one queue. Returns the number of their nodes and links. */
+  async #processBatch(workMax: number, signal: AbortSignal): Promise<number> {
     // Visits come first, so that a new version takes over the nodes of the version that it replaces.
-    const mayVisit = this.#deps.isEnabled() && !this.#isFull
-    const visit = mayVisit ? this.#first('visit') : undefined
-    const next = visit ?? this.#first('drop')
-    if (!next) return undefined
+    const visits = this.#mayVisit ? this.#rowsUnder('visit', rowsPerBatch) : []
+    const isVisiting = visits.length > 0
+    const rows = isVisiting ? visits : this.#rowsUnder('drop', rowsPerBatch)
 
-    const [row, bytes] = next
-    const cid = CID.decode(bytes)
-    const linkCount = visit ? await this.#visit(cid, signal) : await this.#drop(cid)
-    await this.#write([{ delete: row }])
-    return linkCount
+    const finished: TableOperation[] = []
+    let work = 0
+    for (const [row, bytes] of rows) {
+      signal.throwIfAborted()
+      const cid = CID.decode(bytes)
+      work += 1 + (isVisiting ? await this.#visit(cid, signal) : await this.#drop(cid))
+      finished.push({ delete: row })
+      if (work >= workMax || (isVisiting && !this.#mayVisit)) break
+    }
+
+    if (finished.length > 0) await this.#write(finished)
+    return work
   }
 
   async #visit(cid: CID, signal: AbortSignal): Promise<number> {
@@ -222,7 +237,8 @@ export class InnerNodes extends WakeableWorker {
   }
 
   #isNeeded(cid: CID): boolean {
-    return this.has(cid) || this.#deps.table.get(`top/${idOf(cid)}`) !== undefined
+    const id = idOf(cid)
+    return this.#deps.table.get(`top/${id}`) !== undefined || this.#parentsOf(id) > 0
   }
 
   #parentsOf(id: string): number {
