@@ -65,7 +65,9 @@ async function serverOf(host, answer) {
       if (!request) return await stream.close()
 
       const type = fields(request).find(({ number }) => number === 1)?.value ?? 0
-      await frames.write((await answer(type, request, stream)) ?? Buffer.concat(varintField(1, type)))
+      const response = answer(type, request)
+      if (response === 'hang up') return await stream.close()
+      await frames.write(response ?? Buffer.concat(varintField(1, type)))
     }
   })
 
@@ -165,18 +167,16 @@ test('a program that reports an unreadable address is identified, also when it p
 
 test('the echo of an announcement does not confirm it', async () => {
   await using host = await testHost(open)
-  let hasAnnounced = false
   let hangsUp = false
-  await using server = await serverOf(host, (type, request, stream) => {
-    if (type === types.addProvider) hasAnnounced = true
-    else if (hasAnnounced && hangsUp) stream.abort(new Error('the disk is full'))
-    return type === types.addProvider ? request : undefined
+  await using server = await serverOf(host, (type, request) => {
+    if (type === types.addProvider) return request
+    return hangsUp ? 'hang up' : undefined
   })
 
   const announce = () => host.dht.addProviders({ peer: server.peer, addresses: [] }, [cid.multihash.bytes])
   await announce()
   hangsUp = true
-  await assert.rejects(announce())
+  await assert.rejects(announce(), /without confirming/)
 })
 
 test('a resolver updates the servers that have an old record, none or an unreadable one', async () => {
