@@ -5,11 +5,13 @@ import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import * as Digest from 'multiformats/hashes/digest'
 import { textOf } from '../../../base/bytes.ts'
+import { MiB } from '../../../base/quantities.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Kad, KadPeer } from '../libp2p/internals.ts'
-import { networkLimits } from '../limits.ts'
 import { peersIn } from './messages.ts'
 
+/** The limit of go-libp2p, whose servers name all the providers that fit. */
+const answerBytesMax = 4 * MiB
 /** After this many unreadable items, the rest of a list is ignored. Each costs an exception. */
 const unreadableMax = 1_024
 const usableProtocols = new Set(['tcp', 'dnsaddr', 'https', 'http'])
@@ -19,7 +21,7 @@ export function skipUnreadablePeers({ network, rpc }: Pick<Kad, 'network' | 'rpc
   // Unlike kad-dht's method, this emits no event for each named peer, on which kad-dht would store and dial it. It also
   // leaves out records, which values.ts requests itself.
   network._writeReadMessage = async (stream, request, options) => {
-    const frames = lpStream(stream, { maxDataLength: networkLimits.dhtMessageBytesMax })
+    const frames = lpStream(stream, { maxDataLength: answerBytesMax })
     await network._writeMessage(stream, request, options)
 
     const answer = await frames.read(options)
