@@ -1,4 +1,5 @@
 // An open host among programs that behave as the specifications allow, but unlike potluck.
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
@@ -19,6 +20,7 @@ import { peersIn, valueIn } from '../../../src/network/p2p/dht/messages.ts'
 import { readablePeers } from '../../../src/network/p2p/dht/named-peers.ts'
 import { lanDhtProtocol } from '../../../src/network/p2p/dht/open-dht.ts'
 import { addressesForRecord } from '../../../src/network/p2p/dht/record-addresses.ts'
+import { knock } from '../../../src/network/p2p/door/knock.ts'
 import { newIdentity, peerIdOf } from '../../../src/network/p2p/identity.ts'
 import { Neighborhood } from '../../../src/network/p2p/neighborhood.ts'
 import { libp2pPeerId } from '../../../src/network/p2p/peer-id.ts'
@@ -114,11 +116,16 @@ test('Noise is preferred', async () => {
   )
 })
 
-test('a private network neither accepts nor offers TLS', async () => {
+test('a private network neither accepts nor offers TLS, also at its door', async () => {
   await using host = await testHost()
   await using other = await otherProgram([tls()])
 
   await assert.rejects(other.node.dial(multiaddr(addressOf(host))), /could not negotiate/)
+  host.door.handle('/test', async () => {}, { isForGuests: true })
+  await assert.rejects(other.node.dial(multiaddr(addressOf(host))), /could not negotiate/)
+
+  const visit = { identity: newIdentity(), address: other.address, service: '/test' }
+  await assert.rejects(knock({ clock: systemClock, log: silentLog }, visit))
   await assert.rejects(host.network.connect(other.address), { code: 'OTHER_NETWORK' })
   assert.deepEqual([other.node.getConnections(), host.network.connected()], [[], []])
 })
