@@ -25,7 +25,7 @@ export const byRef = positional<[ref: string]>({ ref: text('CID, CID/a/b, /ipfs/
 
 const copies = (description: string) => count(description, { minimum: 1, maximum: limits.copiesMax })
 
-/** The options for a pin's replication and expiry. They all need a running peer that is a member of a cluster. */
+/** The options for a pin's replication and expiry. Expiry, and more than one copy, need a member of a cluster. */
 export const keeping = {
   copies: optional(copies('number of replicas; may exceed the number of members; default: the `copies` setting')),
   wait: optional(
@@ -34,16 +34,21 @@ export const keeping = {
   expiresMs: optional(quantity('future', 'expiry time of the pin, milliseconds since 1970; default: never')),
 }
 
-/** The option that removes an older pin. */
-export const replacing = {
-  replaces: optional(text('the CID of a pin to remove once the new pin has its copies and no name points to it')),
-}
-
 /** The option that limits the size of fetched content. */
-export const bounded = {
+const bounded = {
   maxSize: optional(quantity('size', 'fail once the blocks have proved larger than this, whatever size they claim')),
 }
 
+/** The options of every operation that pins content. */
+export const pinning = {
+  ...keeping,
+  offload: optional(flag('drop the local copy once other members hold all replicas; it is kept if they cannot')),
+  label: optional(text("the pin's name; default: the label of the pin that it replaces, or else the name of the file")),
+  replaces: optional(text('the CID of a pin to remove once the new pin has its copies and no name points to it')),
+  ...bounded,
+}
+
+export type PinningOptions = ObjectOf<typeof pinning>
 export type KeepOptions = ObjectOf<typeof keeping>
 
 /** The result fields that say how many copies a new pin has. */
@@ -109,7 +114,7 @@ const importedRoot = object({
   cid: text('root CID'),
   blocks: count(),
   bytes: count(),
-  note: optional(text('explanation if fewer replicas are possible than requested')),
+  ...copiesReport,
 })
 export type Imported = TypeOf<typeof importedRoot>
 
@@ -124,13 +129,10 @@ export const contentOperations = {
     positional: positional<[source: string | Bytes]>({ path: path('file or directory') }),
     body: 'path',
     options: {
-      ...keeping,
-      ...replacing,
-      offload: optional(flag('drop the local copy once other members hold all replicas; it is kept if they cannot')),
+      ...pinning,
       reference: optional(flag('reference the files in place instead of copying them')),
       profile: optional(text('unixfs-v1-2025 or unixfs-v0-2015; default: the `profile` setting')),
       pin: optional(flag('pin and announce the content; default: true')),
-      label: optional(text('label in pin listings; default: the name of the file or directory')),
       onlyHash: optional(flag('compute the CID and store nothing')),
       hidden: optional(flag('include entries whose names begin with a dot')),
       ignore: optional(list(text(), 'glob patterns to exclude')),
@@ -207,7 +209,7 @@ export const contentOperations = {
     allows: 'write',
     positional: positional<[car: Bytes]>({ car: bytes('the CAR data') }),
     body: 'car',
-    options: { pin: optional(flag('pin the roots; default: true')) },
+    options: { ...pinning, pin: optional(flag('pin the roots; default: true')) },
     result: list(importedRoot),
   }),
 }

@@ -1,6 +1,6 @@
 // Operations on structured values that can link to other content. They are stored as DAG-CBOR and sent as DAG-JSON, in
 // which a link is `{ "/": CID }`. The library takes and returns JavaScript values instead (library.ts).
-import { bounded, byRef, contentOperations, copiesReport, keeping, replacing } from './content.ts'
+import { byRef, copiesReport, pinning } from './content.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { bytes, flag, object, optional, type TypeOf, text } from './schema.ts'
 
@@ -15,12 +15,8 @@ export const dagOperations = {
     positional: positional<[json: AsyncIterable<Uint8Array>]>({ json: bytes('the value as DAG-JSON') }),
     body: 'json',
     options: {
-      ...keeping,
-      offload: contentOperations.add.options.offload,
-      label: optional(text('label in pin listings')),
+      ...pinning,
       pin: optional(flag('false stores only the one block, without copies, and fetches nothing; default: true')),
-      ...replacing,
-      ...bounded,
     },
     result: stored,
   }),

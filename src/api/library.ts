@@ -1,7 +1,7 @@
 // The library methods that the HTTP API lacks, or offers with different argument or result types. They are declared
 // like the other operations, so their arguments are checked and tested in the same way, but they have no route. Their
 // types are in src/interfaces/library/types.ts.
-import { contentOperations, keeping, replacing } from './content.ts'
+import { contentOperations, pinning } from './content.ts'
 import { dagOperations } from './dag.ts'
 import { type Gives, type Operation, operation, positional } from './operation.ts'
 import { operations } from './operations.ts'
@@ -17,8 +17,8 @@ function method(gives: Gives, fields: Fields, options: Fields = {}): Operation {
   return operation({ path: '', summary: '', allows: 'write', gives, positional: positional(fields), options })
 }
 
-const { offload, profile, pin, label, onlyHash } = contentOperations.add.options
-export const addAllOptions = { ...keeping, ...replacing, offload, profile, pin, label, onlyHash }
+const { profile, pin, onlyHash } = contentOperations.add.options
+export const addAllOptions = { ...pinning, profile, pin, onlyHash }
 
 const cid = kind('cid')
 const offline = optional(flag())

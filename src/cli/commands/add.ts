@@ -16,7 +16,8 @@ import { addEach } from '../../peer/operations/add-each.ts'
 import type { Context } from '../context.ts'
 import { type Action, define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { copiesText, keepFlags, keepOptions, offloadFlag, replacesFlag, replacesOf } from '../pin-text.ts'
+import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
+import { copiesText } from '../pin-text.ts'
 
 interface AddFlags {
   reference?: boolean
@@ -37,9 +38,7 @@ export const registerAdd: Register = (parent) =>
     args: '<path...>',
     summary: "add and replicate files or directories, and print a CID for each; '-' reads stdin",
     flags: [
-      ...keepFlags,
-      offloadFlag,
-      replacesFlag,
+      ...pinFlags,
       ['--reference', 'reference the files in place instead of copying them (they must not change)'],
       ['--profile <name>', 'unixfs-v1-2025 (default), or unixfs-v0-2015 to match the CIDs of older Kubo releases'],
       ['--name <name>', 'point this cluster-wide name at the added content; requires a single path'],
@@ -68,7 +67,7 @@ const addPaths: Action = async (context, paths, given) => {
   const flags = given as unknown as AddFlags
   const { pin, onlyHash, name, ...rest } = flags
   if (name !== undefined) requireNamable(name, paths, flags)
-  const pinOptions = { ...keepOptions(given, output), ...replacesOf(given, paths.length) }
+  const pinOptions = pinOptionsOf(given, output, paths.length)
 
   await using peer = await peerFor(context, flags)
   const options: AddOptions = { pin, onlyHash, ...addOptionsOf(rest), ...pinOptions }
@@ -170,9 +169,8 @@ function addOptionsOf({
   profile,
   hidden,
   ignore,
-  offload,
   preserveMode,
   preserveMtime,
 }: Partial<AddFlags>): AddOptions {
-  return { reference, profile, hidden, ignore, offload, preserveMode, preserveMtime }
+  return { reference, profile, hidden, ignore, preserveMode, preserveMtime }
 }

@@ -10,6 +10,7 @@ import { lastName } from '../../core/ref.ts'
 import { formatSize } from '../../core/units.ts'
 import type { Context } from '../context.ts'
 import { define, onAnyPeer, type Register } from '../define.ts'
+import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
 import { sourceAt } from '../source.ts'
 import { type Target, targetAt, writeToStream } from '../target.ts'
 
@@ -35,14 +36,17 @@ export const registerCar: Register = (parent) => {
     name: 'import',
     args: '<file...>',
     summary: "import CAR files (v1 or v2) and pin their roots; '-' reads stdin",
-    flags: [['--no-pin', 'do not pin the roots, so gc may delete them']],
+    flags: [...pinFlags, ['--no-pin', 'do not pin the roots, so gc may delete them']],
     examples: ['potluck import photos.car', 'curl https://example.org/x.car | potluck import -'],
     action: onAnyPeer('import', async ({ peer, output, signal }, files, flags) => {
+      const pinOptions = pinOptionsOf(flags, output, files.length)
+
       for (const file of files) {
         const source = await sourceAt(file)
         // The size is unknown for stdin, and for a pipe or device, which reports 0.
         const total = file === '-' ? undefined : (await stat(file)).size || undefined
         const roots = await peer.importCar(source, {
+          ...pinOptions,
           pin: flags.pin !== false,
           signal,
           onProgress: (progress) => output.progress(progress.phase === 'reading' ? { ...progress, total } : progress),

@@ -1,7 +1,7 @@
 // `potluck dag`: stores and reads structured values that can link to CIDs. Input and output are DAG-JSON; the values
 // are stored as DAG-CBOR.
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
-import { keepFlags, keepOptions, maxSizeFlag, maxSizeOf, offloadFlag, replacesFlag, replacesOf } from '../pin-text.ts'
+import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
 import { sourceAt } from '../source.ts'
 
 export const registerDag: Register = (parent) => {
@@ -11,25 +11,13 @@ export const registerDag: Register = (parent) => {
     name: 'put',
     args: '[file]',
     summary: 'store a DAG-JSON value from a file or stdin, replicate it with what it links to, and print its CID',
-    flags: [
-      ...keepFlags,
-      offloadFlag,
-      replacesFlag,
-      maxSizeFlag,
-      ['--no-pin', 'store only this block, without copies, and fetch nothing; gc deletes it'],
-    ],
+    flags: [...pinFlags, ['--no-pin', 'store only this block, without copies, and fetch nothing; gc deletes it']],
     examples: [
       'potluck dag put post.json --wait 2',
       `echo '{"title": "Beach", "photo": {"/": "bafy…"}}' | potluck dag put`,
     ],
     action: onPeer(async ({ peer, output, signal }, [file = '-'], flags) => {
-      const options = {
-        ...keepOptions(flags, output),
-        offload: flags.offload === true,
-        ...replacesOf(flags),
-        ...maxSizeOf(flags),
-        ...(flags.pin === false && { pin: false }),
-      }
+      const options = { ...pinOptionsOf(flags, output), ...(flags.pin === false && { pin: false }) }
 
       const source = await sourceAt(file)
       const stored = await peer.dag.put(source, { ...options, signal, onProgress: output.progress })

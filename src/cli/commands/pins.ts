@@ -11,19 +11,8 @@ import { agrees, hasTerminal } from '../agree.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
-import {
-  copiesText,
-  keepFlags,
-  keepOptions,
-  maxSizeFlag,
-  maxSizeOf,
-  pinLine,
-  pinValue,
-  removedLine,
-  replacesFlag,
-  replacesOf,
-  verbosePinLine,
-} from '../pin-text.ts'
+import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
+import { copiesText, keepOptions, pinLine, pinValue, removedLine, verbosePinLine } from '../pin-text.ts'
 
 export const registerPins: Register = (parent) => {
   const pin = parent.command('pin').description('manage pins, which keep content replicated in the cluster')
@@ -32,7 +21,7 @@ export const registerPins: Register = (parent) => {
     name: 'add',
     args: '<ref...>',
     summary: 'fetch content, announce it and replicate it in the cluster',
-    flags: [...keepFlags, replacesFlag, maxSizeFlag],
+    flags: pinFlags,
     examples: [
       'potluck pin add bafy…',
       'potluck pin add bafy… --copies 3 --wait 2     return when two members hold it',
@@ -40,7 +29,7 @@ export const registerPins: Register = (parent) => {
     ],
     async action(context, refs, flags) {
       const { output, signal } = context
-      const pinOptions = { ...keepOptions(flags, output), ...replacesOf(flags, refs.length), ...maxSizeOf(flags) }
+      const pinOptions = pinOptionsOf(flags, output, refs.length)
 
       await using peer = await context.runningPeer()
       for (const ref of refs) {

@@ -134,7 +134,7 @@ export class Pins implements AsyncDisposable {
   }
 
   /** The IDs of the requests that keep content pinned, and the copies that they ask for. Throws PINS_UNREACHED. */
-  async requestsOf(cid: CID, options: Abortable): Promise<{ ids: string[]; copies: number }> {
+  async requestsOf(cid: CID, options: Abortable): ReturnType<typeof requestsOf> {
     await this.register(cid, options)
 
     return await requestsOf(this.#parts, cid, options)

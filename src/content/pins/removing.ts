@@ -107,12 +107,12 @@ export async function requestsOf(
   deps: Parts,
   cid: CID,
   options: Abortable,
-): Promise<{ ids: string[]; copies: number }> {
+): Promise<{ ids: string[]; copies: number; label?: string | undefined }> {
   const { pin } = await recordOf(deps, cid, options)
   const currentPin = withOwnRequests(pin, deps.holdings.ownPin(pinKey(cid)))
 
   return currentPin && isWanted(currentPin)
-    ? { ids: activeIds(currentPin), copies: copiesOf(currentPin) }
+    ? { ids: activeIds(currentPin), copies: copiesOf(currentPin), label: currentPin.label?.name }
     : { ids: [], copies: 0 }
 }
 

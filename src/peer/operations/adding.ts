@@ -16,6 +16,7 @@ import type { Config } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
 import { addContent, type Source } from './content.ts'
 import { OffloadingWriter } from './offloading.ts'
+import { streamNote, unpinnedNote, withNote } from './pin-notes.ts'
 import {
   copiesAdded,
   type PinningDeps,
@@ -26,6 +27,7 @@ import {
   streamingPins,
   waitForCopies,
 } from './pins.ts'
+import { requireWithin, withFetchLimit } from './size-limit.ts'
 
 export interface AddingDeps {
   store: Store
@@ -54,7 +56,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
 
   const defaultLabel = typeof source === 'string' ? basename(source) : undefined
   const options = {
-    ...given,
+    ...withFetchLimit(given, 'reading'),
     except: home.path,
     exceptBlocks: deps.store.disks.places().map(({ directory }) => directory),
     label: given.label ?? defaultLabel,
@@ -71,7 +73,10 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   const afterWaiting = await waitForCopies(pinning, cid, options, { signal, onProgress, pinned })
   if (given.offload) await collect()
 
-  return { cid: cid.toString(), ...added, ...copiesAdded(afterWaiting ?? pinned) }
+  let result: Added = { cid: cid.toString(), ...added, ...copiesAdded(afterWaiting ?? pinned) }
+  if (!isPinned) result = withNote(result, unpinnedNote(given))
+  if (typeof source !== 'string') result = withNote(result, streamNote(given))
+  return result
 }
 
 async function storeHere(
@@ -85,6 +90,7 @@ async function storeHere(
   await using writer = options.onlyHash ? discardingWriter : store.writer(lease)
 
   const { cid, dagBytes, added } = await addContent(writer, source, options)
+  requireWithin(options, dagBytes)
 
   // For a small pin, skip the flush: its blocks are committed in the same transaction that pins its root.
   const sharesCommit = isPinned && dagBytes <= limits.smallPinBytesMax

@@ -1,18 +1,16 @@
-// Reads, adds, imports and writes out content for one operation. Blocks come from the store or, when the peer is
+// Reads, adds and writes out content for one operation. Blocks come from the store or, when the peer is
 // online, from the providers of the root. Without a running peer, a missing block fails with advice to start one.
 
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
-import type { Added, AddOptions, GetOptions, Got, Imported } from '../../api/content.ts'
-import type { LongOptions } from '../../api/operation.ts'
+import type { Added, AddOptions, GetOptions, Got } from '../../api/content.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { addPath, addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
-import { importCar } from '../../content/files/read/car.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { profileNamed } from '../../content/files/unixfs/profiles.ts'
 import { clearEarlier } from '../../content/files/write/earlier.ts'
@@ -202,36 +200,6 @@ function writeSource(writer: BlockWriter, source: Source, options: AddContentOpt
 
   if (Symbol.asyncIterator in source) return addStream({ writer }, source, common)
   return addEntries({ writer }, source.directory, common)
-}
-
-type ImportContentOptions = LongOptions & { pin: ((root: CID) => Promise<{ note?: string | undefined }>) | undefined }
-
-/** Stores the blocks of a CAR durably, and pins its roots if `pin` is given. */
-export async function importContent(
-  deps: ContentDeps,
-  car: AsyncIterable<Uint8Array>,
-  { pin, signal, onProgress }: ImportContentOptions,
-): Promise<Imported[]> {
-  using lease = deps.store.lease('import')
-  await using writer = deps.store.writer(lease)
-
-  const { roots, blocks, sizeBytes } = await importCar({ writer }, car, { signal, onProgress })
-  await writer.flush({ signal })
-
-  const infoOf = (root: CID): Imported => ({ cid: root.toString(), blocks, bytes: sizeBytes })
-  if (!pin) return roots.map(infoOf)
-
-  const imported: Imported[] = []
-  for (const root of roots) {
-    // Fetch any missing blocks: a CAR may hold only part of a DAG, but a pin needs all of it.
-    await using content = contentOf(deps, { root, lease, signal, onProgress })
-    await content.fetchDag(root, { signal })
-
-    const { note } = await pin(root)
-    imported.push({ ...infoOf(root), ...(note !== undefined && { note }) })
-  }
-
-  return imported
 }
 
 interface WriteContentDeps {

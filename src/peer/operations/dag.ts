@@ -10,6 +10,7 @@ import { limits } from '../../core/limits.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
+import { unpinnedNote, withNote } from './pin-notes.ts'
 import {
   copiesAdded,
   type PinningDeps,
@@ -88,7 +89,7 @@ export class Dag {
     checkedLinksOf(block)
 
     await unpinned.put(block, options.signal)
-    return { cid: block.cid.toString() }
+    return withNote<DagStored>({ cid: block.cid.toString() }, unpinnedNote(options))
   }
 
   async #replicate(block: Block, options: DagPutOptions): Promise<DagStored> {

@@ -10,6 +10,7 @@ import { eachOf } from '../../base/parallel.ts'
 import { requireRight } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
 import { NodeError } from '../home/errors.ts'
+import { requireMember } from '../node/membership.ts'
 import { rootOf } from './content.ts'
 import { holdersPossible, listPins, pinStatus, requireValidPinRequest } from './pins.ts'
 import type { KeyOptions } from './reading.ts'
@@ -29,7 +30,7 @@ export function setPinCopies(
     requireOneSelection(refs, { all })
     requireValidPinRequest(deps.pinning(), { copies })
 
-    const { pins, ledger, members } = deps.online()!.components
+    const { pins, ledger, members } = requireMember(deps.online()!.components)
     const chosen = all ? await everyPin(deps, signal) : await pinsNamed(deps, refs, { ...options, signal })
 
     const loweredCount = chosen.filter((pin) => pin.copies > copies).length

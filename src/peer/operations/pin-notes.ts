@@ -1,6 +1,6 @@
 // Notes that tell the user why a pin differs from what was requested. Pure.
 import * as commands from '../../advice/commands.ts'
-import type { KeepOptions } from '../../api/content.ts'
+import type { AddOptions, KeepOptions } from '../../api/content.ts'
 import type { PinInfo } from '../../api/pins.ts'
 
 /** Says that an existing pin keeps more copies or lasts longer than requested, and how to change that. */
@@ -19,6 +19,30 @@ export function overruledNote({ copies }: KeepOptions, status: PinInfo): string 
   const removals = cids.map((cid) => `'${commands.pinRm(cid)}'`).join(' and ')
 
   return `it was already pinned, and ${kept}; to lower that, run ${removals} and pin it again`
+}
+
+/** For content that is stored without a pin. The other options of a pin are refused. */
+export function unpinnedNote({ label }: Pick<AddOptions, 'label'>): string | undefined {
+  return label ? 'the label was not stored, because only a pin has one' : undefined
+}
+
+/** Names the options of `add` that were given, but apply only to a path. */
+export function streamNote(options: AddOptions): string | undefined {
+  const { reference, hidden, ignore = [], preserveMode, preserveMtime } = options
+  const pathOptions = { reference, hidden, ignore: ignore.length > 0, preserveMode, preserveMtime }
+
+  const unused = Object.entries(pathOptions).flatMap(([name, isGiven]) => (isGiven ? [`'${name}'`] : []))
+  if (unused.length === 0) return undefined
+  return `${unused.join(' and ')} had no effect, because the content is a stream and not a path`
+}
+
+/** Appends a note, if there is one, to that of a result. */
+export function withNote<Result extends { note?: string | undefined }>(
+  result: Result,
+  note: string | undefined,
+): Result {
+  if (note === undefined) return result
+  return { ...result, note: result.note === undefined ? note : `${result.note}; ${note}` }
 }
 
 const ordinals = ['first', 'second', 'third']

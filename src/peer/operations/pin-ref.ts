@@ -11,6 +11,7 @@ interface PinRefDeps extends Pick<Store, 'loose'> {
   linksOf: LinksOf
   reading: Reading
   pinning: PinningDeps
+  collectSoon: () => void
 }
 
 export async function pinRef(deps: PinRefDeps, ref: string, options: PinOptions & KeyOptions): Promise<PinInfo> {
@@ -36,9 +37,13 @@ export async function pinRef(deps: PinRefDeps, ref: string, options: PinOptions 
       using shortcuts = resolved.space ? undefined : pinning.store.whole.shortcuts({ isHeld: false })
       await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
 
-      return { cid, info: await pinContent(pinning, cid, { ...options, label: defaultLabelOf(ref) }, { signal }) }
+      const label = options.label ?? defaultLabelOf(ref)
+      return { cid, info: await pinContent(pinning, cid, { ...options, label }, { signal }) }
     },
   )
 
-  return (await waitForCopies(pinning, cid, options, { ...options, pinned: info })) ?? info
+  const settled = await waitForCopies(pinning, cid, options, { ...options, pinned: info })
+  if (options.offload) deps.collectSoon()
+
+  return settled ?? info
 }

@@ -5,7 +5,7 @@
 
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
-import type { Added, KeepOptions } from '../../api/content.ts'
+import type { Added, PinningOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -48,12 +48,7 @@ export interface PinningDeps {
   copies: number
 }
 
-export interface PinRequestOptions extends KeepOptions, SizeLimit {
-  offload?: boolean | undefined
-  /** The name that lists show for the pin. */
-  label?: string | undefined
-  replaces?: string | undefined
-}
+export type PinRequestOptions = PinningOptions
 
 /** True if the request has options that need a cluster: copies, waiting, an expiry or offloading. */
 function hasClusterOptions({ copies, wait, expiresMs, offload = false }: PinRequestOptions): boolean {
@@ -85,7 +80,10 @@ export function requireValidPinRequest(pinning: PinningDeps, request: PinRequest
 
   if (!pinning.components)
     throw new NodeError('NO_PEER', `copies need a running peer: start one with '${commands.start()}'`)
-  requireMember(pinning.components)
+
+  // A peer in the open network makes one copy, which is durable when the call returns.
+  const isOneCopy = (copies ?? 1) === 1 && (wait ?? 1) === 1 && expiresMs === undefined && !request.offload
+  if (!(isOneCopy && pinning.components.isAlone)) requireMember(pinning.components)
 }
 
 function requireCount(name: string, count: number | undefined): void {

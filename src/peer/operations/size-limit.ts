@@ -18,14 +18,17 @@ export function requireWithin({ maxSize }: SizeLimit, sizeBytes: number): void {
   if (maxSize !== undefined && sizeBytes > maxSize) throw tooLarge(maxSize)
 }
 
-/** Returns options whose signal aborts with DAG_TOO_LARGE as soon as a fetch has received more than `maxSize`. */
-export function withFetchLimit<Options extends LongOptions & SizeLimit>(options: Options): Options {
+/** Returns options whose signal aborts with DAG_TOO_LARGE as soon as `phase` has taken more than `maxSize`. */
+export function withFetchLimit<Options extends LongOptions & SizeLimit>(
+  options: Options,
+  phase: 'fetching' | 'reading' = 'fetching',
+): Options {
   const { maxSize, signal } = options
   if (maxSize === undefined) return options
 
   const limit = new AbortController()
   const onProgress = (progress: Progress): void => {
-    if (progress.phase === 'fetching' && progress.done > maxSize) limit.abort(tooLarge(maxSize))
+    if (progress.phase === phase && progress.done > maxSize) limit.abort(tooLarge(maxSize))
     options.onProgress?.(progress)
   }
 

@@ -94,11 +94,12 @@ for (const dialer of ['potluck', 'Kubo'])
     else t.mock.method(dht, 'addProviders', async () => {})
     if (dialer === 'Kubo')
       t.mock.method(partsOf(peer).local.rpc.deps.needOnline().hubs, 'providers', async function* () {})
-    assert.ok(!(await kubo.run('swarm', 'peers')).includes(idOf(peer)))
 
     const messages = peer.topics.subscribe('chat')
     if (dialer === 'Kubo') await until('it is announced', () => isAnnounced(hub, 'chat', idOf(peer)))
     const heardByKubo = kubo.subscribe('chat')
+    // On loopback, Kubo's lookups may connect the two by themselves, so check the key as well.
+    await until('Kubo has announced it under the same key', () => isAnnounced(hub, 'chat', kubo.id))
 
     await until('Kubo hears', async () => {
       await peer.topics.publish('chat', 'from potluck')

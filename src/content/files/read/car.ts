@@ -71,7 +71,7 @@ export async function* carOf(roots: CID[], blocks: AsyncIterable<Block>): AsyncG
  * HASH_UNSUPPORTED, BLOCK_TOO_LARGE, and what the writer throws. Blocks written before an error are not removed.
  */
 export async function importCar(
-  deps: { writer: BlockWriter },
+  deps: { writer: Pick<BlockWriter, 'put'> },
   pieces: AsyncIterable<Uint8Array>,
   { signal, onProgress }: Abortable & Reporting = {},
 ): Promise<Imported> {

@@ -6,7 +6,7 @@ import { bytes, type Fields } from '../../../api/schema.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import type { KeyOptions } from '../../../peer/operations/reading.ts'
 
-const pinOptions = ['copies', 'wait', 'expiresMs', 'replaces']
+const pinOptions = ['copies', 'wait', 'expiresMs', 'offload', 'label', 'replaces', 'maxSize']
 const nameWriteOptions = ['w', 'strict', 'ifVersion']
 
 /**
@@ -14,16 +14,16 @@ const nameWriteOptions = ['w', 'strict', 'ifVersion']
  * body, but not as a string, which could be a path on this machine.
  */
 const allowed: Readonly<Record<string, readonly string[]>> = {
-  add: [...pinOptions, 'offload', 'profile', 'pin', 'label', 'onlyHash'],
+  add: [...pinOptions, 'profile', 'pin', 'onlyHash'],
   cat: ['ref', 'offset', 'length'],
   ls: ['ref', 'recursive'],
   stat: ['ref'],
   find: ['ref'],
   export: ['ref'],
-  import: ['pin'],
-  'dag/put': [...pinOptions, 'offload', 'label', 'pin', 'maxSize'],
+  import: [...pinOptions, 'pin'],
+  'dag/put': [...pinOptions, 'pin'],
   'dag/get': ['ref'],
-  'pin/add': ['ref', ...pinOptions, 'maxSize'],
+  'pin/add': ['ref', ...pinOptions],
   'pin/set': ['ref', 'copies', 'all'],
   'pin/rm': ['ref', 'force'],
   'pin/restore': ['ref'],

@@ -1,7 +1,6 @@
 // A peer's methods that add and read content. Each holds a lease, so that garbage collection spares its blocks.
 // `reading.run` and `reading.stream` resolve a REF (a CID, a name or a path in a folder), and give their callback a
 // reader for its blocks. In the resolved REF, `space` is the private folder that contains the content, if any.
-import type { CID } from 'multiformats/cid'
 import type {
   Added,
   AddOptions,
@@ -26,10 +25,10 @@ import { lastName } from '../../../core/ref.ts'
 import { requireNoMount } from '../../mounts/places.ts'
 import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
-import { importContent, type Source, writeContent } from '../content.ts'
+import { type Source, writeContent } from '../content.ts'
 import { attributesOfRef } from '../folders/folders.ts'
 import { collectGarbage } from '../gc.ts'
-import { pinContent } from '../pins.ts'
+import { importContent } from '../import-car.ts'
 import type { KeyOptions, Reading } from '../reading.ts'
 import { withFetchLimit } from '../size-limit.ts'
 import { stat } from '../stat.ts'
@@ -81,16 +80,12 @@ function addSource(deps: Deps, source: Source, options: AddOptions): Promise<Add
   })
 }
 
-function importCar(
-  { ports, state, operations }: Deps,
-  car: AsyncIterable<Uint8Array>,
-  { pin = true, ...options }: ImportOptions,
-): Promise<Imported[]> {
-  return operations.run(options, (signal) => {
-    const pinRoot = (root: CID) => pinContent(state.pinning(), root, {}, { signal })
-    const importing = { store: ports.store, online: state.online() }
+function importCar(deps: Deps, car: AsyncIterable<Uint8Array>, options: ImportOptions): Promise<Imported[]> {
+  const { ports, state, operations, replacements } = deps
 
-    return importContent(importing, car, { ...options, signal, pin: pin ? pinRoot : undefined })
+  return operations.run(options, (signal) => {
+    const importDeps = { store: ports.store, online: state.online(), pinning: state.pinning(), replacements }
+    return importContent(importDeps, car, { ...options, signal })
   })
 }
 

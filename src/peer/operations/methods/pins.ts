@@ -29,7 +29,8 @@ export function pinMethods({ ports, state, operations, reading, replacements, th
   return {
     pinAdd: (ref, options = {}) =>
       operations.run(options, (signal) => {
-        const deps = { loose: store.loose, linksOf, reading, pinning: pinning() }
+        const collectSoon = () => online()?.collectSoon()
+        const deps = { loose: store.loose, linksOf, reading, pinning: pinning(), collectSoon }
         // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
         return replacements.around({ ...options, signal }, (pinOptions) => pinRef(deps, ref, pinOptions))
       }),

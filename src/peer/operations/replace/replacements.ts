@@ -9,6 +9,7 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { missingBlock } from '../../../base/failures.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
 import { containsBlock } from '../../../content/files/read/dag.ts'
+import type { Pins } from '../../../content/pins/pins.ts'
 import { targetOf } from '../../../content/records/name-targets.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { may } from '../../../core/rights.ts'
@@ -17,6 +18,8 @@ import { NodeError } from '../../home/errors.ts'
 import { hasRecords } from '../../node/membership.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { operationTimes } from '../limits.ts'
+import { localLabelOf } from '../local-labels.ts'
+import { withNote } from '../pin-notes.ts'
 import {
   clusterPins,
   holdersPossible,
@@ -55,7 +58,8 @@ export class PinReplacements extends WakeableWorker {
 
   /**
    * Runs `pin`, and then replaces the pin that the options name. Unless they set the copies, the successor gets at
-   * least as many as the old pin. Throws REQUEST_INVALID, NO_PEER and PINS_UNREACHED before it runs `pin`.
+   * least as many as the old pin; unless they set a label, it gets the old one's.
+   * Throws REQUEST_INVALID, NO_PEER and PINS_UNREACHED before it runs `pin`.
    */
   async around<Options extends ReplaceOptions, Result extends Pinned>(
     options: Options,
@@ -71,9 +75,9 @@ export class PinReplacements extends WakeableWorker {
 
     // Read the old pin's requests before pinning. Any later request cancels the replacement, so two calls that replace
     // each other's pins cannot end both.
-    const { ids: requests, copies } = await this.#requestsOf(old, { signal })
+    const { ids: requests, copies, label } = await this.#requestsOf(old, { signal })
     const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
-    const pinOptions = inheritsCopies ? { ...options, copies } : options
+    const pinOptions = { ...options, label: options.label ?? label, ...(inheritsCopies && { copies }) }
     const result = await pin(pinOptions)
 
     const successor = CID.parse(result.cid)
@@ -217,12 +221,13 @@ export class PinReplacements extends WakeableWorker {
     return hasRecords(components) ? await names.pointingAt(cid, options) : undefined
   }
 
-  async #requestsOf(cid: CID, options: Abortable): Promise<{ ids: string[]; copies: number }> {
+  async #requestsOf(cid: CID, options: Abortable): ReturnType<Pins['requestsOf']> {
     const pins = clusterPins(this.#deps.pinning())
     if (pins) return await pins.requestsOf(cid, options)
 
     const local = this.#localRequest(cid)
-    return { ids: local === undefined ? [] : [local], copies: 0 }
+    const { label } = localLabelOf(this.#deps.store.pins, this.#deps.needOnline().components, cid)
+    return { ids: local === undefined ? [] : [local], copies: 0, label }
   }
 
   /**
@@ -237,8 +242,4 @@ export class PinReplacements extends WakeableWorker {
 function obstacleOf(error: unknown, signal: AbortSignal | undefined): Obstacle {
   signal?.throwIfAborted()
   return sentenceOf(error)
-}
-
-function withNote<Result extends Pinned>(result: Result, note: string): Result {
-  return { ...result, note: result.note === undefined ? note : `${result.note}; ${note}` }
 }

@@ -1,0 +1,24 @@
+// The flags that every command takes if it pins content: `add`, `import`, `pin add` and `dag put`.
+
+import type { PinningOptions } from '../api/content.ts'
+import type { Output } from './output.ts'
+import { keepFlags, keepOptions, maxSizeFlag, maxSizeOf, offloadFlag, replacesFlag, replacesOf } from './pin-text.ts'
+
+export const pinFlags: [flag: string, explain: string][] = [
+  ...keepFlags,
+  offloadFlag,
+  ['--label <text>', 'name the pin; default: the label of the pin that it replaces, or else the name of the file'],
+  replacesFlag,
+  maxSizeFlag,
+]
+
+/** `count` is the number of arguments that the command pins. Throws REQUEST_INVALID, SIZE_INVALID and TIME_INVALID. */
+export function pinOptionsOf(flags: Record<string, unknown>, output: Output, count = 1): PinningOptions {
+  return {
+    ...keepOptions(flags, output),
+    offload: flags.offload as true | undefined,
+    label: flags.label as string | undefined,
+    ...replacesOf(flags, count),
+    ...maxSizeOf(flags),
+  }
+}
