@@ -204,9 +204,14 @@ test('256 topics without subscribers settle at a few searches a minute', async (
 test('a subscriber behind a limited relay is reported once, with the setting that helps', async () => {
   const { clock, subscriber } = world()
   const pair = [subscriber({ isLimited: true }), subscriber({ isLimited: true })]
+  // Something else, such as a lookup, has connected them.
+  pair[0].links.add(pair[1])
+  pair[1].links.add(pair[0])
+  await clock.advance(hourMs)
+  for (const { warnings } of pair) assert.match(warnings.join(), /'relay\.peers'/)
+
   const direct = subscriber()
   await clock.advance(hourMs)
-  assert.match(pair.flatMap(({ warnings }) => warnings)[0], /'relay\.peers'/)
-  assert.ok(pair.every(({ warnings }) => warnings.length <= 1))
+  assert.ok(pair.every(({ warnings }) => warnings.length === 1))
   assert.deepEqual(direct.warnings, [])
 })

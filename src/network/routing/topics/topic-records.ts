@@ -31,6 +31,8 @@ interface DialOptions {
 
 interface Dialed {
   reached: PeerId[]
+  /** Announced subscribers that were connected already, but only through a relay. */
+  relayed: PeerId[]
   /** True if the search stopped before the lookup had named all subscribers. */
   isPartial: boolean
 }
@@ -85,16 +87,22 @@ export class TopicRecords {
     const { controller, detach } = linkedController(signal)
     const cancel = clock.timer(times.lookUpMs, () => controller.abort(new Error('the search timed out')))
 
-    const connected = new Set([network.self, ...network.connected().map(({ peer }) => peer)])
-    const skips = (peer: PeerId): boolean => connected.has(peer) || this.#isResting(peer, mayRedial)
+    const connections = new Map(network.connected().map((connection) => [connection.peer, connection]))
+    const isDirect = (peer: PeerId): boolean => peer === network.self || connections.get(peer)?.relayed === false
+    const skips = (peer: PeerId): boolean => isDirect(peer) || this.#isResting(peer, mayRedial)
     const dials = new Set<PeerId>()
     const running = new Set<Promise<void>>()
     const reached: PeerId[] = []
+    const relayed: PeerId[] = []
     let isPartial = false
 
     try {
       for await (const info of this.#lookUp(topic, skips, controller.signal)) {
         if (skips(info.peer) || dials.has(info.peer)) continue
+        if (connections.has(info.peer)) {
+          relayed.push(info.peer)
+          continue
+        }
 
         const dial: Promise<void> = this.#dial(info, signal).then((isReached) => {
           if (isReached) reached.push(info.peer)
@@ -117,7 +125,7 @@ export class TopicRecords {
 
     await Promise.all(running)
     signal.throwIfAborted()
-    return { reached, isPartial }
+    return { reached, relayed, isPartial }
   }
 
   #lookUp(topic: string, skips: (peer: PeerId) => boolean, signal: AbortSignal): AsyncGenerator<PeerInfo> {

@@ -31,7 +31,7 @@ export class TopicSearch extends WakeableWorker {
   /** After a partial search, failed peers are not dialed again, or they would keep hiding the others. */
   #wasPartial = false
   #haveServersChanged = false
-  /** The peers that the last searches reached and that are not known to subscribe, with the time of the dial. */
+  /** Connected peers that have announced the topic but are not known to subscribe, and since when. */
   readonly #unconfirmed = new Map<PeerId, number>()
   #hasWarned = false
 
@@ -109,9 +109,11 @@ export class TopicSearch extends WakeableWorker {
     // Dial one peer even if there are enough, so that groups of subscribers that formed apart are joined.
     const wanted = Math.max(1, subscribersWanted(state.topics) - state.subscribers)
     const options = { wanted, mayRedial: !this.#wasPartial, signal }
-    const { reached, isPartial } = await this.#deps.records.dialSubscribers(this.#topic, options)
+    const { reached, relayed, isPartial } = await this.#deps.records.dialSubscribers(this.#topic, options)
     this.#wasPartial = isPartial
-    for (const peer of reached) this.#unconfirmed.set(peer, clock.monotonicMs())
+    for (const peer of [...reached, ...relayed]) {
+      if (!this.#unconfirmed.has(peer)) this.#unconfirmed.set(peer, clock.monotonicMs())
+    }
     if (reached.length === 0) this.#firstResult.resolve()
 
     this.#searches++
@@ -155,8 +157,8 @@ export class TopicSearch extends WakeableWorker {
   #warnOfRelayed(): void {
     const { network, clock, log } = this.#deps
 
-    for (const [peer, dialedMs] of this.#unconfirmed) {
-      if (clock.monotonicMs() - dialedMs < topicDiscoveryTimes.punchMs) continue
+    for (const [peer, sinceMs] of this.#unconfirmed) {
+      if (clock.monotonicMs() - sinceMs < topicDiscoveryTimes.punchMs) continue
       this.#unconfirmed.delete(peer)
 
       const isRelayed = network.connected().some((other) => other.peer === peer && other.relayed)
