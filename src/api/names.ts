@@ -44,7 +44,7 @@ const ipnsFields = {
   value: text(),
   sequence: count(),
   validUntil: text('ISO 8601'),
-  ttlMs: optional(count('how long readers may cache the record')),
+  ttlMs: optional(count('how long readers may cache the record; absent for the default of 5 minutes')),
 }
 export const resolved = object(ipnsFields)
 export type IpnsInfo = TypeOf<typeof resolved>

@@ -45,7 +45,7 @@ test('a name is published on one peer, and is a REF on the other', async () => {
   assert.equal((await ben!.run('name', 'publish', value, '--lifetime', '1s')).code, 2)
 })
 
-test('the open network has no cluster names, but IPNS works', async () => {
+test('in the open network, IPNS works between peers, and other names stay on their machine', async () => {
   const carl = await program.start('carl', '--network', 'open')
   const dora = await program.start('dora', '--network', 'open', '--bootstrap', String(carl.addresses[0]))
   const added = await carl.run('add', license)
@@ -57,9 +57,5 @@ test('the open network has no cluster names, but IPNS works', async () => {
   })
   const cat = await dora.run('cat', `/ipns/${carl.peerId}`)
   assert.equal(cat.stdout, await readFile(license, 'utf8'), cat.stderr)
-  for (const args of [
-    ['set', 'motd', 'hello'],
-    ['publish', 'motd'],
-  ])
-    assert.match((await dora.run('name', ...args)).stderr, /the open network, which has no members/)
+  assert.match((await dora.run('name', 'set', 'motd', 'hello')).stderr, /known only on this machine/)
 })

@@ -301,6 +301,6 @@ export function ipnsInfo(peer: PeerId, record: IpnsRecord): IpnsInfo {
     value: record.value,
     sequence: Number(record.sequence),
     validUntil: validUntil(record),
-    ttlMs: record.ttlMs,
+    ...(record.ttlMs !== times.ipnsTtlMs && { ttlMs: record.ttlMs }),
   }
 }
