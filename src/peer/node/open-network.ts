@@ -4,7 +4,8 @@
 
 import * as commands from '../../advice/commands.ts'
 import { type CountingLog, logged } from '../../base/failures.ts'
-import { groupPrefix, pinSetPrefix } from '../../content/pins/pin.ts'
+import { groupPrefix, isTrash, pinOf, pinPrefix, pinSetPrefix } from '../../content/pins/pin.ts'
+import { localRecords } from '../../content/records/local-records.ts'
 import { indexRow } from '../../content/records/rows.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { Trouble } from '../../core/member.ts'
@@ -45,13 +46,21 @@ export const withheldContent: Trouble = {
 
 /** Throws CONFIG_INVALID if this home directory may not run in the open network. Changes nothing. */
 export async function requireMayBeOpen(deps: NetworkDeps): Promise<void> {
-  const obstacle = obstacleIn(deps.store)
-  if (!obstacle || (await hasSwitchedAlready(deps))) return
+  if (await hasSwitchedAlready(deps)) return
 
-  throw new NodeError(
-    'CONFIG_INVALID',
-    `network 'open' would make a cluster's content public, because this home directory ${obstacle}; ${advice}`,
-  )
+  const obstacle = obstacleIn(deps.store)
+  if (obstacle)
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `network 'open' would make a cluster's content public, because this home directory ${obstacle}; ${advice}`,
+    )
+
+  // An open peer has no trash: it would take the roots of removed pins for pins, and announce them.
+  if (hasRemovedPins(deps.store))
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `network 'open' would make the removed pins in the trash public; while this peer runs in its private network, list them with '${commands.pinLsRemoved()}', end each with '${commands.pinRmNow('CID')}', and run '${commands.gc()}'; or ${advice}`,
+    )
 }
 
 /** Call it before the host opens. `withholds`: only public pins may be served. Throws CONFIG_INVALID. */
@@ -60,9 +69,10 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
   const isOpen = network === 'open'
   const withholds = isOpen && obstacleIn(store) !== undefined
 
+  if (isOpen) await requireMayBeOpen(deps)
+
+  // Only a home directory that an earlier release has already switched gets here with a cluster's content.
   if (withholds) {
-    // This throws, except for a home directory that an earlier release has already switched.
-    await requireMayBeOpen(deps)
     log.warn(sentenceOfTrouble(withheldContent))
 
     // Drop all queued announcements, which may include the cluster's. The public pins are queued again at every start.
@@ -117,6 +127,13 @@ function hasHadMembers(store: Stored): boolean {
   const hasHandedOff = entries.some(({ event, reason }) => event === 'copy' && reason === 'proven')
 
   return hasHandedOff || new Set(holders).size > 1
+}
+
+function hasRemovedPins(store: Stored): boolean {
+  return localRecords(store.table(clusterTables.records), pinPrefix).some((record) => {
+    const pin = pinOf(record)
+    return pin !== undefined && isTrash(pin)
+  })
 }
 
 function hasFolders(store: Stored): boolean {

@@ -67,6 +67,25 @@ test('labels and names follow a home directory into a private network, and back'
   assert.equal(await text(peer.cat('site')), 'second')
 })
 
+test('a home directory cannot become open while its trash has a pin', async (t) => {
+  const { start } = await homesFor(t)
+  let peer = await start('a')
+  await addText(peer, 'kept', { label: 'kept' })
+  const removed = await addText(peer, 'regretted', { label: 'regretted' })
+  await peer.pinRemove(removed)
+  await peer.close()
+
+  await assert.rejects(start('a', open), { code: 'CONFIG_INVALID', message: /trash.*pin rm.*--now/ })
+
+  peer = await start('a')
+  await peer.pinRemove(removed, { now: true })
+  await peer.gc()
+  await peer.close()
+
+  peer = await start('a', open)
+  assert.deepEqual(await labelsOf(peer), ['kept'])
+})
+
 test('a label that is given without a running peer reaches the cluster', async (t) => {
   const { start, path } = await homesFor(t)
   await using offline = await openPeer({ home: new Home(path('a')), online: false, doing: 'add' })
