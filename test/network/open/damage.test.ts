@@ -50,6 +50,8 @@ for (const profile of ['unixfs-v1-2025', 'unixfs-v0-2015'])
     await rot(path('a'), film.subarray(MiB, MiB + 64))
 
     assert.equal((await peer.verify()).problems.length, 1)
+    const rotReport = (await peer.status()).problems.find(({ kind }) => kind === 'rot')
+    assert.match(JSON.stringify(rotReport), /not fetched again automatically/)
     const { blocks, incomplete } = await peer.gc()
     assert.deepEqual({ blocks, incomplete }, { blocks: 1, incomplete: [cid] })
     await peer.close()
