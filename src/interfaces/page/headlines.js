@@ -102,7 +102,7 @@ const problemWords = (machine, folder) => ({
   ],
   rot: [
     `Damaged data was found on ${machine}`,
-    'It is fetched again if another machine has it. Replace the disk if this recurs. To check all data, run:',
+    'In a cluster, it is fetched again if another machine has it. Replace the disk if this recurs. To check all data, run:',
     'potluck verify',
   ],
   catalog: findingWords(folder).catalog,
@@ -149,6 +149,7 @@ function specialWords({ id, kind, peerId, folder }) {
     'off-site': words.offSite,
     content: words.pinsShort,
     locks: words.lock,
+    'incomplete-pins': ['Some pinned content is incomplete'],
   }
   return wordsById[ownId]
 }

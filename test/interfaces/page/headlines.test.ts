@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { problemKinds } from '../../../src/api/alerts.ts'
-import { headlinesOf } from '../../../src/interfaces/page/headlines.js'
+import { headlinesOf, problemHeadline } from '../../../src/interfaces/page/headlines.js'
 import { fatesOf } from '../../../src/interfaces/page/risk-folders.js'
 import { causes } from '../../../src/peer/health/findings/causes.ts'
 
@@ -52,4 +52,11 @@ test('a folder comes back only if all of it is proven and no finding casts doubt
   assert.equal(fate([{ kind: 'unchecked', severity: 'unknown' }]), 'unknown')
   assert.equal(fate([{ kind: 'records', severity: 'unknown' }]), 'unknown')
   assert.equal(fate([{ kind: 'records', severity: 'unknown' }], { private: true }), 'back')
+})
+
+test("an open peer's incomplete pins are not called a folder", () => {
+  const problem = { id: 'incomplete-pins', kind: 'lost', peerId: 'self', message: 'blocks are missing from 1 pin' }
+  const { title } = problemHeadline(problem, { self: 'self', nameOf: String })
+
+  assert.equal(title, 'Some pinned content is incomplete')
 })
