@@ -79,6 +79,8 @@ export function pinLine(pin: PinInfo, nowMs: number): string {
   const { why, state, open = 0 } = pin
   if (pin.uncounted) return [...origin(pin, nowMs), uncountedText(pin.held)].join(', ') + (why ? `: ${why}` : '')
 
+  if (state === 'incomplete') return [...origin(pin, nowMs), 'incomplete'].join(', ') + (why ? `: ${why}` : '')
+
   const isEverywhere = isOnEveryMachine(pin)
 
   // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
