@@ -188,6 +188,7 @@ export const kitRevoke = command('kit revoke')
 
 // Access keys, links and mounts
 export const keyCreate = command('key create')
+export const keyCreateForPublishing = (name: string): string => line('key create', [name], ['--publish'])
 export const keyCreateForApi = command('key create', '--api')
 export const keyCreateForFolder = (key: string, name: string): string => line('key create', [key], ['--folder', name])
 export const keyCreateWithFolderFlag = command('key create', '--folder')

@@ -7,6 +7,7 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { PinningDeps } from '../operations/pins.ts'
 import type { Reading } from '../operations/reading.ts'
+import type { Publishing } from '../publishing/publishing.ts'
 
 export interface RpcPeer extends Pick<Peer, 'names' | 'gc' | 'connect' | 'pinList'> {
   readonly settings: Config
@@ -20,6 +21,7 @@ export interface RpcDeps
   extends Pick<OnlineDeps, 'home' | 'store' | 'readable' | 'environment' | 'linksOf' | 'clock' | 'random' | 'log'> {
   peer: RpcPeer
   operations: Operations
+  publishing: Pick<Publishing, 'publishSupplied' | 'isPublished' | 'unpublish'>
   /** Throws NO_PEER. */
   needOnline: () => Online
   pinning: () => PinningDeps
@@ -32,6 +34,10 @@ export interface Caller {
   isReadOnly: boolean
   /** The key may use the remote API. */
   isApi?: boolean
+  /** What the key adds is published. */
+  mayPublish?: boolean
+  /** The request arrived at the listener `api.remote`. */
+  isRemote?: boolean
 }
 
 export const requestsTable = 'pin-requests'

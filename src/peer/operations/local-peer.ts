@@ -6,7 +6,7 @@ import { requireMayStop } from '../health/stop-check.ts'
 import type { Config } from '../home/config.ts'
 import { Rpc } from '../kubo/rpc.ts'
 import type { MachineNames } from '../node/machines.ts'
-import type { PeerBase, PeerPorts } from './assembly/base.ts'
+import type { PeerPorts } from './assembly/base.ts'
 import { Lifetime } from './assembly/lifetime.ts'
 import { assembleParts, type PeerParts } from './assembly/parts.ts'
 import { type ClusterMethods, clusterMethods } from './methods/cluster.ts'
@@ -117,7 +117,7 @@ function publicParts(parts: PeerParts) {
   }
 }
 
-function rpcOf(peer: LocalPeer, { ports, state, operations }: PeerBase): Rpc {
+function rpcOf(peer: LocalPeer, { ports, state, operations, publishing }: PeerParts): Rpc {
   const { home, store, readable, environment, linksOf, clock, random, log } = ports
   const { needOnline, pinning } = state
 
@@ -129,6 +129,7 @@ function rpcOf(peer: LocalPeer, { ports, state, operations }: PeerBase): Rpc {
     linksOf,
     peer,
     operations,
+    publishing,
     needOnline,
     pinning,
     clock,

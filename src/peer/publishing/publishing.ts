@@ -10,14 +10,14 @@ import { logged } from '../../base/failures.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import type { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
-import { publicationKey } from '../../content/pins/pin.ts'
+import { publicationKey, publicationTag } from '../../content/pins/pin.ts'
 import { parseCid } from '../../core/cid.ts'
 import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls } from '../../core/ports.ts'
-import { may } from '../../core/rights.ts'
+import { may, requireRight } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
 import { RoutingError } from '../../network/routing/errors.ts'
 import { provideTimes } from '../../network/routing/provide-limits.ts'
@@ -26,6 +26,8 @@ import { requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from '../operations/in-flight.ts'
+import { type PinRequestOptions, pinContent } from '../operations/pins.ts'
+import { storedContents } from './contents.ts'
 import { type PublicPinDeps, pinForPublishing } from './pinning.ts'
 import { listRecords, type Publication, publicationOf, publicationValues } from './record.ts'
 import {
@@ -74,7 +76,7 @@ export class Publishing {
 
   readonly publish: Peer['publish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      const { records, ledger } = requireMember(this.#deps.needOnline().components)
+      requireMember(this.#deps.needOnline().components)
       const pinned = await pinForPublishing(this.#deps, givenText, { ...options, signal })
       const { cid, contents } = pinned
       const ref = pinned.ref.slice(0, limits.refCharactersMax).toWellFormed()
@@ -84,16 +86,37 @@ export class Publishing {
         return { cid: cid.toString(), ref, since, servers: [], addresses: [], ...described }
       }
 
-      const key = publicationKey(cid)
-      const found = acceptPartial(await records.get(key, { signal }))
-      const value = publicationValues.encode({ cid, ref })
-      const { siblings } = await records.put(key, value, { context: found.context, signal })
-
-      const written = publicationOf({ ...found, siblings }, ledger)
-      const sinceMs = written?.sinceMs ?? this.#deps.clock.nowMs()
+      const sinceMs = await this.#writeRecord(cid, ref, signal)
       const answers = await this.#settle(cid, ['starting', 'unknown', 'fetching'], signal)
       return { ...infoOf({ cid, ref, sinceMs }, answers), ...described }
     })
+
+  /**
+   * Pins and publishes a DAG of which an admin, or a key that may publish, has just supplied every block. They must be
+   * leased. It does not wait for the servers, so that it is cheap for many roots. Throws ROLE_REFUSED.
+   */
+  async publishSupplied(cid: CID, request: PinRequestOptions, signal: AbortSignal): Promise<void> {
+    const { ledger, members } = requireMember(this.#deps.needOnline().components)
+    requireRight(ledger, members.self, 'publish')
+
+    const { storedBytes: dagBytes, isWhole } = await storedContents(this.#deps.store, cid, { signal })
+    if (!isWhole) throw new NodeError('REQUEST_INVALID', `${cid} lacks blocks, so it cannot be published`)
+
+    await pinContent(this.#deps.pinning(), cid, request, { dagBytes, tag: publicationTag, signal })
+    await this.#writeRecord(cid, cid.toString(), signal)
+  }
+
+  /** Returns the time since which the content is published. */
+  async #writeRecord(cid: CID, ref: string, signal: AbortSignal): Promise<number> {
+    const { records, ledger } = this.#deps.needOnline().components
+    const key = publicationKey(cid)
+
+    const found = acceptPartial(await records.get(key, { signal }))
+    const value = publicationValues.encode({ cid, ref })
+    const { siblings } = await records.put(key, value, { context: found.context, signal })
+
+    return publicationOf({ ...found, siblings }, ledger)?.sinceMs ?? this.#deps.clock.nowMs()
+  }
 
   readonly list: Peer['publishList'] = (options = {}) =>
     this.#deps.operations.stream(options, (signal) => this.#list(signal))

@@ -19,6 +19,12 @@ export interface Bytes {
 export type Command = {
   /** Set if the command changes something, so that a read-only access key may not call it. */
   writes?: true
+  /**
+   * - `local`: it dials an address of the caller's choice, or uses an IPNS key, so `api.remote` does not offer it.
+   * - `ipns`: it also needs the right to use named IPNS keys (rights.ts).
+   * - `token`: no access key may call it.
+   */
+  needs?: 'local' | 'ipns' | 'token'
   /** The minimum and maximum number of arguments. By default a command takes none. */
   args?: readonly [least: number, most: number]
   /** Space-separated `name` or `name|alias`. Options that only affect what `ipfs` prints are accepted and ignored. */

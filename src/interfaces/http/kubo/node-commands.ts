@@ -29,6 +29,7 @@ export const nodeCommands: Record<string, Command> = {
   'swarm/peers': { options: 'verbose|v latency direction', one: listPeers },
   'swarm/connect': {
     writes: true,
+    needs: 'local',
     args: [1, several],
     async one({ deps, args, signal }) {
       const lines: string[] = []

@@ -6,13 +6,14 @@ import { linkedController } from '../../../base/abort.ts'
 import { BaseError } from '../../../base/errors.ts'
 import { describeError } from '../../../peer/home/errors.ts'
 import { rpcLimits } from '../../../peer/kubo/limits.ts'
-import { type ForeignCall, invalid, type Protocol, requireWriter, sendJson } from '../foreign-call.ts'
+import { type ForeignCall, invalid, type Protocol, sendJson } from '../foreign-call.ts'
 import { drained } from '../replies.ts'
 import type { Call, Command } from './command.ts'
 import { nodeCommands } from './node-commands.ts'
 import { Options } from './options.ts'
 import { pinCommands } from './pin-commands.ts'
 import { readCommands } from './read-commands.ts'
+import { requireRights } from './rights.ts'
 import { writeCommands } from './write-commands.ts'
 
 const commands = new Map(Object.entries({ ...readCommands, ...writeCommands, ...pinCommands, ...nodeCommands }))
@@ -38,7 +39,7 @@ async function answer(foreignCall: ForeignCall): Promise<void> {
   const command = commands.get(foreignCall.path.replace(/^\/|\/$/g, ''))
   if (!command) return sendError(response, 404, 'potluck does not implement this command')
   if (request.method !== 'POST') return sendError(response.setHeader('allow', 'POST'), 405, 'the RPC takes only POST')
-  if (command.writes) requireWriter(foreignCall)
+  requireRights(foreignCall, command)
 
   const options = new Options(query, command.options ?? '')
   const args = query.getAll('arg')
