@@ -24,7 +24,7 @@ test('subscribers that only their hub can reach hear each other', async () => {
   await using hub = await openHub()
   await using first = await behind(hub)
   await using second = await behind(hub)
-  first.topics.subscribe('chat')
+  await using _first = first.topics.subscribe('chat')
   const messages = second.topics.subscribe('chat')
 
   await until('a message is sent', async () => (await first.topics.publish('chat', 'hello')).recipients > 0)
@@ -52,8 +52,8 @@ test('with discover: false, and in a private network, a topic is neither announc
   await using hub = await openHub()
   await using quiet = await behind(hub)
 
-  member.topics.subscribe('secret')
-  quiet.topics.subscribe('secret', { discover: false })
+  await using _member = member.topics.subscribe('secret')
+  await using _quiet = quiet.topics.subscribe('secret', { discover: false })
   await until('they are known', async () => (await hasSubscriber(admin, 'secret')) && hasSubscriber(hub, 'secret'))
   await admin.topics.publish('secret', 'text')
   await quiet.topics.publish('secret', 'text')
