@@ -13,8 +13,13 @@ import type { MachineNames } from './machines.ts'
 export const idSuffixMin = 6
 
 /** Throws NO_MEMBER unless this machine is a member of a cluster. */
-export function requireMember<T extends Pick<Components, 'members'>>(components: T): T {
+export function requireMember<T extends Pick<Components, 'members'> & { isAlone?: boolean }>(components: T): T {
   const { standing } = components.members
+  if (components.isAlone)
+    throw new NodeError(
+      'NO_MEMBER',
+      'only a member of a cluster can do this; in the open network, all pins are public and have one copy and no expiry, and there are no folders or members',
+    )
   if (standing === 'none')
     throw new NodeError(
       'NO_MEMBER',

@@ -61,6 +61,13 @@ export async function requireMayBeOpen(deps: NetworkDeps): Promise<void> {
       'CONFIG_INVALID',
       `network 'open' would make the removed pins in the trash public; while this peer runs in its private network, list them with '${commands.pinLsRemoved()}', end each with '${commands.pinRmNow('CID')}', and run '${commands.gc()}'; or ${advice}`,
     )
+
+  // Only replication releases groups, and it does not run in the open network.
+  if (deps.store.pins.names('').some((name) => name.includes(groupPrefix + pinSetPrefix)))
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `network 'open' would make large pins public that cannot be removed there, because they are stored for a cluster; ${advice}, and move them with '${commands.exportCar()}'`,
+    )
 }
 
 /** Call it before the host opens. `withholds`: only public pins may be served. Throws CONFIG_INVALID. */

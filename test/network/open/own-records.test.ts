@@ -67,6 +67,17 @@ test('labels and names follow a home directory into a private network, and back'
   assert.equal(await text(peer.cat('site')), 'second')
 })
 
+test('a home directory cannot become open while it has a pin in groups', async (t) => {
+  const { start } = await homesFor(t)
+  const peer = await start('a')
+  const files = Array.from({ length: 20_000 }, (_, at) => ({ path: `${at}`, content: `file ${at}` }))
+  const { cid } = await peer.addAll(files, { wait: 1 })
+  assert.ok((await peer.status(cid)).groups > 0)
+  await peer.close()
+
+  await assert.rejects(start('a', open), { code: 'CONFIG_INVALID', message: /large pins/ })
+})
+
 test('a home directory cannot become open while its trash has a pin', async (t) => {
   const { start } = await homesFor(t)
   let peer = await start('a')
