@@ -18,6 +18,9 @@ const fields = {
     flag('the key can bypass governance mode and lift legal holds, and works only on the machine that created it'),
   ),
   api: optional(flag("the key can also use the `api.remote` listener, and never has an admin's rights")),
+  publish: optional(
+    flag("what the key adds over Kubo's RPC is published; it works only on the admin's machine that created it"),
+  ),
   countsAsAdmin: optional(flag('the key can bypass governance mode and lift legal holds now, with or without `admin`')),
   device: optional(flag('the key belongs to a paired device, and works only on the machine that created it')),
   maker: text('peer ID of the machine that made the key'),
@@ -30,7 +33,9 @@ export type KeyInfo = TypeOf<typeof key>
 const endingKey = object({
   name: text(),
   id: text(),
-  mayBeKept: flag('false for an admin key and a paired device, which work only on the machine that made them'),
+  mayBeKept: flag(
+    'false for admin keys, keys that publish and paired devices, which work only on the machine that made them',
+  ),
 })
 export type EndingKey = TypeOf<typeof endingKey>
 export const endingKeys = optional(list(endingKey, "the access keys that end with this machine's membership"))
@@ -47,6 +52,7 @@ export const keyOperations = {
       appendOnly: fields.appendOnly,
       admin: fields.admin,
       api: fields.api,
+      publish: fields.publish,
     },
     result: object({ ...fields, secret: text("S3's secret key, WebDAV's password, and a bearer token") }),
   }),

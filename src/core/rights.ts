@@ -51,6 +51,7 @@ const table = {
   changeRoles: { least: 'admin', text: 'change roles', operation: 'role' },
   acceptLoss: { least: 'admin', text: 'accept a loss', operation: 'recover', option: 'acceptLoss' },
   createAdminKey: { least: 'admin', text: 'create an admin key' },
+  createPublishingKey: { least: 'admin', text: 'create a key that publishes' },
   removeOthersKey: { least: 'admin', text: "remove another machine's key" },
   keepOthersKey: { least: 'admin', text: 'reactivate an access key', operation: 'keys.keep' },
   handOverKeys: { least: 'admin', text: 'keep its access keys when it leaves', operation: 'leave', option: 'keepKeys' },

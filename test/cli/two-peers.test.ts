@@ -90,7 +90,7 @@ test('pinned content survives gc, and unpinned content is deleted on every membe
   assert.deepEqual([pin?.cid, pin?.copies, pin?.held, pin?.holders, others], [cid, 3, 1, [anna.peerId], []])
   assert.match(String(pin?.why), /3 copies are wanted/)
   const [page] = (await ben.run('status', cid)).lines
-  assert.deepEqual(page, pin)
+  assert.deepEqual(page, { ...pin, announced: false })
   assert.equal((await ben.run('verify')).code, 0)
   assert.equal((await ben.run('pin', 'rm', '--now', cid)).code, 0)
   await until('nothing of it is left', async () => (await blocksOf(ben)) + (await blocksOf(anna)) === 0)

@@ -19,6 +19,7 @@ export const registerKeys: Register = (parent) => {
       ['--append-only', 'allow adding objects over S3, but not replacing or deleting them'],
       ['--admin', 'allow bypassing governance mode and lifting legal holds; the key works only on this machine'],
       ['--api', 'also allow metrics, content, DAG nodes, pins and names through the api.remote listener'],
+      ['--publish', "publish what it adds over Kubo's RPC, and allow IPNS keys; the key works only on this machine"],
     ],
     examples: [
       'potluck key create backup',
@@ -27,8 +28,8 @@ export const registerKeys: Register = (parent) => {
       'potluck key create shop --api',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
-      const { folder: folders, readOnly, appendOnly, admin, api } = flags as CreateFlags
-      const made = await peer.keys.create(name, { folders, readOnly, appendOnly, admin, api, signal })
+      const { folder: folders, readOnly, appendOnly, admin, api, publish } = flags as CreateFlags
+      const made = await peer.keys.create(name, { folders, readOnly, appendOnly, admin, api, publish, signal })
       await output.result(made, `ID      ${made.id}\nsecret  ${made.secret}`)
       output.say(`the key '${made.name}' is for ${scopeOf(made)}; its secret is not shown again`)
     }),
@@ -76,7 +77,7 @@ export const registerKeys: Register = (parent) => {
   })
 }
 
-type CreateFlags = { folder?: string[]; readOnly?: true; appendOnly?: true; admin?: true; api?: true }
+type CreateFlags = { folder?: string[]; readOnly?: true; appendOnly?: true; admin?: true; api?: true; publish?: true }
 
 function lineOf(key: KeyInfo): string {
   const parts = [key.name, key.id, scopeOf(key)]
@@ -87,7 +88,7 @@ function lineOf(key: KeyInfo): string {
   return parts.join('  ')
 }
 
-function scopeOf({ folders, readOnly, appendOnly, admin, api }: KeyInfo): string {
+function scopeOf({ folders, readOnly, appendOnly, admin, api, publish }: KeyInfo): string {
   const parts = [folders?.join(', ') ?? 'everything that is not private']
 
   if (readOnly) parts.push('read-only')
@@ -95,5 +96,6 @@ function scopeOf({ folders, readOnly, appendOnly, admin, api }: KeyInfo): string
   else if (admin) parts.push('admin')
 
   if (api) parts.push('with the remote API')
+  if (publish) parts.push('publishing what it adds')
   return parts.join(', ')
 }

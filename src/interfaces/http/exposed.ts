@@ -40,6 +40,8 @@ export interface ExposedOptions {
   what: string
   flag: string
   settings: Pick<Config, 'tls.cert' | 'tls.key' | 'insecure'>
+  /** The limit for a request's URL and headers, if Node.js's own is too low. */
+  headerBytesMax?: number
   drain?: Drain | undefined
   clock: Clock
   log: Log
@@ -64,8 +66,9 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
       `${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with --insecure`,
     )
 
-  const secureServer = tls && (await import('node:https')).createServer(tls.pem)
-  const server = secureServer ?? createServer()
+  const serverOptions = options.headerBytesMax ? { maxHeaderSize: options.headerBytesMax } : {}
+  const secureServer = tls && (await import('node:https')).createServer({ ...tls.pem, ...serverOptions })
+  const server = secureServer ?? createServer(serverOptions)
   limitServer(server)
 
   const admission = new Admission(server, clock)

@@ -1,13 +1,13 @@
-// The protocols of other programs on the API listener: Kubo's RPC and the Pinning Service API. They have their own
+// The protocols of other programs: Kubo's RPC and the Pinning Service API. They have their own
 // logins and error forms, so their requests bypass Fastify's routes. Each is loaded on its first request.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { systemClock } from '../../base/clock.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import type { Caller } from '../../peer/kubo/deps.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
 import { Backlog } from './backlog.ts'
 import type { Protocol } from './foreign-call.ts'
-import type { Logins } from './logins.ts'
 import { dropBody } from './replies.ts'
 
 const protocols: Record<string, () => Promise<Protocol>> = {
@@ -20,15 +20,20 @@ export function foreignRootOf(url: string): string | undefined {
   return /^(\/api\/v0|\/pins)(?=$|[/?])/.exec(url)?.[0]
 }
 
+/** Finds out who has sent a request, or throws why it is refused. */
+export type Authenticate = (request: IncomingMessage, response: ServerResponse) => Promise<Caller>
+
 export class ForeignProtocols {
   readonly #rpc: Rpc
-  readonly #token: string
+  readonly #authenticate: Authenticate
+  readonly #sendsContinue: boolean
   readonly #backlog = new Backlog(systemClock)
-  #logins: Promise<Logins> | undefined
 
-  constructor(rpc: Rpc, token: string) {
+  /** `sendsContinue`: the listener leaves the answer to `Expect: 100-continue` to its handler. */
+  constructor(rpc: Rpc, authenticate: Authenticate, { sendsContinue = false } = {}) {
     this.#rpc = rpc
-    this.#token = token
+    this.#authenticate = authenticate
+    this.#sendsContinue = sendsContinue
   }
 
   /**
@@ -44,12 +49,11 @@ export class ForeignProtocols {
 
     try {
       if (refusal) throw new NodeError('ACCESS_DENIED', refusal)
-      this.#logins ??= import('./logins.ts').then(({ Logins }) => new Logins(this.#rpc.deps, this.#token))
-      const logins = await this.#logins
-      const caller = await logins.callerOf(request, response)
+      const caller = await this.#authenticate(request, response)
       this.#backlog.admit(response)
+      if (this.#sendsContinue && request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
 
-      const { keyId } = caller
+      const keyId = caller.isAnybody ? undefined : caller.keyId
       using _revocation = keyId ? this.#rpc.deps.peer.keys.onRevoked(keyId, () => response.destroy()) : undefined
 
       // Split at the first `?` only.

@@ -18,17 +18,25 @@ const loopbackHost = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
 const localLinksHost = /^links\.localhost(:\d+)?$/
 const forwarding = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip', 'via']
 
+export function isLoopbackHost(host = ''): boolean {
+  return loopbackHost.test(host.toLowerCase())
+}
+
+export function isForwarded(headers: IncomingHttpHeaders): boolean {
+  return forwarding.some((name) => headers[name] !== undefined)
+}
+
 export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings): Entrance {
   const { origin } = headers
   const host = headers.host?.toLowerCase() ?? ''
   const { 'page.origins': origins, 'links.url': linksUrl } = settings
 
-  const isLoopback = loopbackHost.test(host)
+  const isLoopback = isLoopbackHost(host)
   // If a proxy is configured, a request with forwarding headers is never local: a remote visitor could send a loopback
   // name as Host, and the proxy would pass it on.
-  const isForwarded = origins.length > 0 && forwarding.some((name) => headers[name] !== undefined)
+  const isProxied = origins.length > 0 && isForwarded(headers)
   const isOwnOrigin = origin === undefined || origin === `http://${host}`
-  if (isLoopback && !isForwarded && isOwnOrigin) return { kind: 'local' }
+  if (isLoopback && !isProxied && isOwnOrigin) return { kind: 'local' }
 
   const proxyOrigins = origins.filter((url) => hasHost(url, host))
   if (proxyOrigins.length > 0) {
@@ -37,7 +45,7 @@ export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings)
   }
 
   if (isLoopback) {
-    const cameThroughProxy = isForwarded || origins.includes(origin ?? '')
+    const cameThroughProxy = isProxied || origins.includes(origin ?? '')
     return refused(cameThroughProxy ? hostReplaced : otherSite)
   }
 

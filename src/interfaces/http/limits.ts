@@ -24,6 +24,11 @@ export const httpLimits = {
   /** Filters in one routing request: enough to name every transport and transfer protocol. */
   routingFiltersMax: 64,
 
+  /** The URL and headers of a request on loopback. Kubo's RPC has its arguments there, and `xargs` sends 128 KiB. */
+  localHeaderBytesMax: 256 * KiB,
+  /** The same at `api.remote`, where anybody can open connections: about 1,000 CIDs. */
+  remoteHeaderBytesMax: 64 * KiB,
+
   /** JSON body of an API request. */
   apiBodyBytesMax: 1 * MiB,
   /** A long JSON list is sent in chunks of about this size. */

@@ -36,14 +36,19 @@ export class Logins {
     if (!grant) throw this.#refusal(request, response)
     if (grant.folders) throw new NodeError('ACCESS_DENIED', 'this API does not accept keys that are limited to folders')
 
-    return { keyId: grant.id, isReadOnly: grant.isReadOnly, isApi: grant.isApi === true }
+    return {
+      keyId: grant.id,
+      isReadOnly: grant.isReadOnly,
+      isApi: grant.isApi === true,
+      mayPublish: grant.mayPublish === true,
+    }
   }
 
   async #grantOf(secret: string): Promise<Grant | undefined> {
     try {
       return await this.#deps.peer.keys.bySecret(secret)
     } catch (error) {
-      // A peer outside a cluster has no access keys, so treat the secret as wrong.
+      // A hub of a private network has no access keys, so treat the secret as wrong.
       if (codeOf(error) === 'NO_MEMBER') return undefined
       throw error
     }

@@ -7,6 +7,7 @@ import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { listOperations } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
+import { lazy } from '../../base/lazy.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
@@ -14,7 +15,7 @@ import { serveOperations } from './answers.ts'
 import type { Drain } from './drain.ts'
 import { serveEvents } from './events.ts'
 import { isFileRequest, serveFiles } from './files.ts'
-import { ForeignProtocols, foreignRootOf } from './foreign.ts'
+import { type Authenticate, ForeignProtocols, foreignRootOf } from './foreign.ts'
 import { entranceOf, type HostSettings } from './hosts.ts'
 import { legacyRoutes } from './legacy.ts'
 import { httpLimits } from './limits.ts'
@@ -58,6 +59,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   const app = Fastify({
     bodyLimit: httpLimits.apiBodyBytesMax,
     forceCloseConnections: true,
+    http: { maxHeaderSize: httpLimits.localHeaderBytesMax },
     routerOptions: { maxParamLength: 1_000 },
     schemaController: noSchemas,
     // The `ipfs` command puts its secret into the query, and Fastify quotes URLs in its errors.
@@ -123,7 +125,7 @@ interface GuardOptions extends Pick<ApiServerOptions, 'token' | 'page' | 'rpc'> 
  * credentials, and Kubo's RPC and the Pinning Service API are refused.
  */
 function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOptions): void {
-  const foreign = rpc && new ForeignProtocols(rpc, token)
+  const foreign = rpc && new ForeignProtocols(rpc, byTokenOrKey(rpc, token))
   app.addHook('onRequest', async (request, reply) => {
     const { kind, refusal } = entranceOf(request.headers, hosts())
     // Turn off nginx's buffering, which would delay events and progress, and spool downloads to its disk.
@@ -148,6 +150,12 @@ function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOp
         "the token is missing or wrong; it is in api.json in potluck's home directory",
       )
   })
+}
+
+function byTokenOrKey({ deps }: Rpc, token: string): Authenticate {
+  const logins = lazy(async () => new (await import('./logins.ts')).Logins(deps, token))
+
+  return async (request, response) => (await logins()).callerOf(request, response)
 }
 
 /** Health probes, local metrics and the page's files need no token, nor does a browser that has a session. */

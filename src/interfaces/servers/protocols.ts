@@ -1,4 +1,4 @@
-// Opens the listeners for access keys that the settings ask for: S3, WebDAV and the remote API. Each adapter is loaded
+// Opens the listeners for other programs that the settings ask for: S3, WebDAV, the remote API and Kubo's RPC. Each adapter is loaded
 // only if it is needed.
 
 import * as commands from '../../advice/commands.ts'
@@ -13,13 +13,24 @@ const adapters = {
   s3: { what: 'S3', load: async () => (await import('../s3/server.ts')).openS3 },
   webdav: { what: 'WebDAV', load: async () => (await import('../webdav/server.ts')).openWebdav },
   remoteApi: { what: 'remote API', load: async () => (await import('../http/remote/server.ts')).openRemoteApi },
+  kuboApi: { what: "Kubo's RPC", load: async () => (await import('../http/kubo/open-listener.ts')).openKuboApi },
 }
 
 export type Protocol = keyof typeof adapters
-type Addresses = { s3: string | null; webdav: string | null; remoteApi?: string }
+type Addresses = { s3: string | null; webdav: string | null; remoteApi?: string; kuboApi?: string }
 
 function addressIn(settings: Partial<Config>, protocol: Protocol): string | undefined {
-  return protocol === 'remoteApi' ? settings['api.remote'] : settings[protocol]
+  if (protocol === 'remoteApi') return settings['api.remote']
+  if (protocol === 'kuboApi') return settings['api.kubo']
+
+  return settings[protocol]
+}
+
+function howToLogIn(protocol: Protocol): string {
+  if (protocol === 'kuboApi') return 'it needs no login, so every user of this machine can read and remove pins'
+
+  const keyCreate = protocol === 'remoteApi' ? commands.keyCreateForApi : commands.keyCreate
+  return `'${keyCreate('NAME')}' makes the credentials`
 }
 
 export async function openProtocol(
@@ -48,11 +59,10 @@ export async function openProtocols(
     const address = addressIn(wanted, protocol)
     if (!address) continue
 
-    const keyCreate = protocol === 'remoteApi' ? commands.keyCreateForApi : commands.keyCreate
     try {
       const listener = scope.use(await openProtocol(protocol, peer, { address, log, drain }))
       addresses[protocol] = listener.address
-      lines.push(`${what} at ${listener.address}; '${keyCreate('NAME')}' makes the credentials`)
+      lines.push(`${what} at ${listener.address}; ${howToLogIn(protocol)}`)
     } catch (error) {
       if (addressIn(flags, protocol)) throw error
       log.warn(`${what} is not served: ${sentenceOf(error)}`)
@@ -61,5 +71,6 @@ export async function openProtocols(
 
   peer.page.protocols = { s3: addresses.s3 ?? undefined, webdav: addresses.webdav ?? undefined }
   if (addresses.remoteApi) peer.page.protocols.remoteApi = addresses.remoteApi
+  if (addresses.kuboApi) peer.page.protocols.kuboApi = addresses.kuboApi
   return { addresses, lines }
 }

@@ -29,7 +29,7 @@ import {
   isRefusal,
   mayBeKept,
 } from './key-status.ts'
-import { apiFieldsOf, freeName, kindOf, requireRoom } from './naming.ts'
+import { apiFieldsOf, freeName, kindOf, publishingFieldsOf, requireRoom } from './naming.ts'
 import { type EndedKey, type Grant, idOf, isKeyId, type KeyTerms, type Known, keyPrefix } from './record.ts'
 import { watchRevocation } from './revocation.ts'
 import { findKey, hasRemoval, keyNames, readAllKeys, readKeyRecord, termsOf, writeKey } from './stored-keys.ts'
@@ -50,19 +50,21 @@ export class AccessKeys implements PeerKeys {
 
   create: PeerKeys['create'] = (
     name,
-    { folders, readOnly = false, appendOnly = false, admin = false, api = false, ...options } = {},
+    { folders, readOnly = false, appendOnly = false, admin = false, api = false, publish = false, ...options } = {},
   ) =>
     this.#deps.operations.run(options, (signal) =>
       this.#turns.run(async () => {
         const apiFields = apiFieldsOf(api, { folders, appendOnly, admin })
+        const publishingFields = publishingFieldsOf(publish, { folders, readOnly, appendOnly, admin })
         const terms = await termsOf(this.#deps, name, { folders, readOnly, signal })
         const kind = kindOf({ readOnly, appendOnly, admin })
 
         const { ledger, members } = this.#deps.needRecords()
         if (admin) requireRight(ledger, members.self, 'createAdminKey')
+        if (publish) requireRight(ledger, members.self, 'createPublishingKey')
         requireRoom(await keyNames(this.#deps, { signal }), name)
 
-        return await writeKey(this.#deps, { ...terms, ...kind, ...apiFields }, signal)
+        return await writeKey(this.#deps, { ...terms, ...kind, ...apiFields, ...publishingFields }, signal)
       }),
     )
 

@@ -13,6 +13,8 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
   const makerRole = roleIn(state, maker)
   if (makerRole === undefined || makerRole === 'storage') return 'makerDemoted'
   if (key.isAdmin && maker !== self) return 'adminElsewhere'
+  if (key.isPublishing && makerRole !== 'admin') return 'makerDemoted'
+  if (key.isPublishing && maker !== self) return 'publishingElsewhere'
   const isLostToMaker = (folder: string): boolean => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'
   if (key.folders?.some(isLostToMaker)) return 'makerRevoked'
 
@@ -31,6 +33,7 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
     isAppendOnly: key.isAppendOnly === true,
     isAdmin: hasAdminRights(state, known),
     ...(key.isApi && { isApi: true }),
+    ...(key.isPublishing && { mayPublish: true }),
     folders,
     plainIds: key.plainIds,
   }

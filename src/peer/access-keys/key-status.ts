@@ -8,7 +8,16 @@ import { isPrivateId } from '../../network/rights/statement.ts'
 import type { AccessKeysDeps } from './deps.ts'
 import { replacementIn } from './folders.ts'
 import { grantOf, onlyReads } from './grant.ts'
-import { endings, type Grant, type KeyTerms, type Known, type Refusal, refusals, type StoredKey } from './record.ts'
+import {
+  endings,
+  type Grant,
+  isSealed,
+  type KeyTerms,
+  type Known,
+  type Refusal,
+  refusals,
+  type StoredKey,
+} from './record.ts'
 
 /** The key's grant, or why the key does not work here. */
 export function grantHere(deps: AccessKeysDeps, entry: Known): Grant | Refusal {
@@ -42,6 +51,7 @@ export function infoOf(deps: AccessKeysDeps, entry: Known): KeyInfo {
     ...(key.isAppendOnly && { appendOnly: true }),
     ...(key.isAdmin && { admin: true }),
     ...(key.isApi && { api: true }),
+    ...(key.isPublishing && { publish: true }),
     ...(countsAsAdmin && { countsAsAdmin: true }),
     maker,
     made,
@@ -89,7 +99,7 @@ export function isRefusal(result: object | Refusal): result is Refusal {
   return typeof result === 'string'
 }
 
-/** Whether another machine can take the key over. Admin and device keys work only on the machine that made them. */
+/** Whether another machine can take the key over. Sealed keys and those of devices work only on their maker. */
 export function mayBeKept(key: StoredKey): boolean {
-  return !key.isAdmin && !key.isDevice
+  return !isSealed(key) && !key.isDevice
 }

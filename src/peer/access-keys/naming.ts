@@ -35,6 +35,20 @@ export function apiFieldsOf(
   return { isApi: true, isKept: true }
 }
 
+/** The fields that make a key publish what it adds. `isKept` denies it an admin's other rights. */
+export function publishingFieldsOf(
+  publish: boolean,
+  others: { folders: readonly string[] | undefined; readOnly: boolean; appendOnly: boolean; admin: boolean },
+): Partial<Pick<StoredKey, 'isPublishing' | 'isKept'>> {
+  if (typeof publish !== 'boolean') throw invalid('publish must be true or false')
+  if (!publish) return {}
+
+  if (Object.values(others).some(Boolean))
+    throw invalid('a key that publishes cannot be limited to folders, read-only, append-only or admin')
+
+  return { isPublishing: true, isKept: true }
+}
+
 export function named<Key extends Known>(all: readonly Key[], name: string): Key {
   const found = all.filter(({ id, key }) => id === name || key.name === name)
   if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; '${commands.keyLs()}' shows all`)

@@ -39,6 +39,11 @@ const stored = map('access key', {
   isKept: maybe(flag),
   /** The key may use the remote API. It also has `isKept` set, because all releases deny a kept key admin rights. */
   isApi: maybe(flag),
+  /**
+   * What the key adds over Kubo's RPC is published. Its secret is encrypted like an admin key's, since members could
+   * otherwise publish with it. Older releases cannot decrypt that, and refuse the key.
+   */
+  isPublishing: maybe(flag),
   /** The admins that handed the key over as they left. Their departure does not end a key for private folders. */
   handedOverBy: maybe(list('list of members', peerId, limits.membersMax)),
   /** The IDs of the plain folders among `folders`. Absent before potluck 0.6.0. */
@@ -58,6 +63,11 @@ export const storedKeys = message(stored, {
   refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),
 })
 
+/** Whether only the key's maker can decrypt its secret, so that it works on no other machine. */
+export function isSealed({ isAdmin, isPublishing }: Partial<StoredKey>): boolean {
+  return Boolean(isAdmin || isPublishing)
+}
+
 /** What a client with this access key may do on this machine. */
 export interface Grant {
   readonly id: string
@@ -70,6 +80,8 @@ export interface Grant {
   readonly isAdmin?: boolean
   /** The key may use the remote API. */
   readonly isApi?: boolean
+  /** What the key adds over Kubo's RPC is published. */
+  readonly mayPublish?: boolean
   /**
    * Maps each allowed folder (by name, or by ID if private) to whether it is writable. Undefined: all plain folders.
    */
@@ -133,6 +145,7 @@ export const refusals = {
   ...endings,
   storage: 'this is a storage machine',
   adminElsewhere: 'an admin key works only on the machine that made it',
+  publishingElsewhere: 'a key that publishes works only on the machine that made it',
   unreadable: 'this machine cannot read its private folder',
   damaged: 'its record is damaged',
 }

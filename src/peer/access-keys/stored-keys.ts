@@ -25,6 +25,7 @@ import {
   type FoundKey,
   idOf,
   isKeyId,
+  isSealed,
   type KeyTerms,
   keyPrefix,
   type StoredKey,
@@ -97,9 +98,9 @@ export async function writeKey(
 ): Promise<KeyInfo & { secret: string }> {
   const { records, keys, envelopes, members } = deps.needRecords()
 
-  // Encrypt the secret in layers: for this machine if it is an admin key, and then with each private folder's key.
+  // Encrypt the secret in layers: for this machine if no other may know it, and then with each private folder's key.
   let sealed: Uint8Array = Buffer.from(secret)
-  if (terms.isAdmin) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
+  if (isSealed(terms)) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
   const privateIds = terms.folders?.filter(isPrivateId) ?? []
   for (const folder of privateIds) {
     const folderKey = await keys.current(folder)
@@ -114,6 +115,7 @@ export async function writeKey(
     isKept: undefined,
     handedOverBy: undefined,
     isApi: undefined,
+    isPublishing: undefined,
     ...terms,
     secret: sealed,
   }

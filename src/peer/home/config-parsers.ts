@@ -58,11 +58,18 @@ export function absolutePath(value: unknown): string {
   throw invalid('an absolute path')
 }
 
-export const loopbackPort = (value: unknown): string => {
-  const address = hostPort('127.0.0.1:5101')(value)
+export const loopbackPort = (value: unknown): string =>
+  requireLoopback(hostPort('127.0.0.1:5101')(value), 'the API gives full control of the peer')
+
+export function loopbackListener(value: unknown): string {
+  const address = listener(5001)(value)
+  return address && requireLoopback(address, 'it needs no login; other machines use api.remote')
+}
+
+function requireLoopback(address: string, why: string): string {
   const host = address.replace(/:\d+$/, '')
   if (!['127.0.0.1', 'localhost', '[::1]'].includes(host))
-    throw invalid('a loopback address (127.0.0.1, localhost or [::1]): the API gives full control of the peer')
+    throw invalid(`a loopback address (127.0.0.1, localhost or [::1]): ${why}`)
 
   return address
 }

@@ -24,6 +24,7 @@ import {
   hubUrls,
   invalid,
   listener,
+  loopbackListener,
   loopbackPort,
   oneOf,
   textList,
@@ -55,6 +56,8 @@ export interface Config
   readonly 'api.published': boolean
   /** HOST:PORT, or empty if the listener is off. */
   readonly 'api.remote': string
+  /** HOST:PORT, or empty if the listener is off. */
+  readonly 'api.kubo': string
   readonly gateway: string
   /** HOST:PORT, or empty if the listener is off. */
   readonly s3: string
@@ -154,6 +157,12 @@ export const configKeys: KeyDocs = {
     fallback: '',
     explain: 'HOST:PORT for probes, and for metrics and applications with an `--api` access key; empty: off',
     parse: listener(5102),
+  },
+  'api.kubo': {
+    fallback: '',
+    explain:
+      "HOST:PORT on loopback for Kubo's RPC without a login; every user of this machine can then read and remove pins; empty: off",
+    parse: loopbackListener,
   },
   gateway: {
     fallback: '127.0.0.1:8101',

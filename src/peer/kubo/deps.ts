@@ -38,6 +38,8 @@ export interface Caller {
   mayPublish?: boolean
   /** The request arrived at the listener `api.remote`. */
   isRemote?: boolean
+  /** The request arrived at the listener `api.kubo`, without a login. It is treated like one with an access key. */
+  isAnybody?: boolean
 }
 
 export const requestsTable = 'pin-requests'

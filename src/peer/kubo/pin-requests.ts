@@ -72,6 +72,7 @@ export class PinRequests {
       const request: ServiceRequest = {
         id: Buffer.from(random.bytes(8)).toString('hex'),
         keyId: replacedRequest ? replacedRequest.keyId : context.caller.keyId,
+        isRemote: context.caller.isRemote,
         createdMs: Math.max(Math.round(clock.nowMs()), this.#lastCreatedMs + 1),
         pin,
         stage: 'queued',
@@ -281,9 +282,10 @@ export class PinRequests {
     this.#postpone(id, failures)
   }
 
-  #explain({ pin }: ServiceRequest, { message }: { message: string }): string {
+  #explain({ pin, isRemote }: ServiceRequest, { message }: { message: string }): string {
     const { settings } = this.#deps.peer
-    const areOriginsIgnored = settings.network === 'private' && !settings['pins.origins'] && pin.origins?.length
+    const needsSetting = settings.network === 'private' || isRemote
+    const areOriginsIgnored = needsSetting && !settings['pins.origins'] && pin.origins?.length
     const hint = areOriginsIgnored ? `; its origins are used only after '${commands.configPinsOrigins('true')}'` : ''
     return message.slice(0, requestLimits.whyCharactersMax) + hint
   }

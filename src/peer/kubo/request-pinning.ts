@@ -46,7 +46,7 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
 /** Fetches the content. Its *origins* are the peers that, according to the client, have it. */
 async function fetchRequested(
   deps: RpcDeps,
-  { pin }: ServiceRequest,
+  { pin, isRemote }: ServiceRequest,
   lease: Lease,
   signal: AbortSignal,
 ): Promise<void> {
@@ -54,10 +54,11 @@ async function fetchRequested(
   const origins = peersAt(pin.origins ?? [])
   const { settings } = deps.peer
   const isOpenNetwork = settings.network === 'open'
+  const mayDial = isOpenNetwork && (!isRemote || settings['pins.origins'])
 
   const fetchInOwnNetwork = async (): Promise<void> => {
     const { exchange } = deps.needOnline().components
-    await using session = exchange.session(root, lease, { signal, hints: isOpenNetwork ? origins : [] })
+    await using session = exchange.session(root, lease, { signal, hints: mayDial ? origins : [] })
     await session.fetchDag(root, { signal })
   }
 

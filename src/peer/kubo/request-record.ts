@@ -13,6 +13,8 @@ export interface ServiceRequest {
   readonly id: string
   /** The ID of the access key that made the request; absent for the API's token. */
   readonly keyId?: string | undefined
+  /** It arrived at `api.remote`, so its origins are dialed only with the setting `pins.origins`. */
+  readonly isRemote?: boolean | undefined
   /** The creation time. No two requests on this machine have the same, since clients use it as a page cursor. */
   readonly createdMs: number
   readonly pin: RequestedPin

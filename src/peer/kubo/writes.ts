@@ -57,10 +57,19 @@ export function addEntries(
     if (!pin || onlyHash) return
 
     const distinct = new Map(roots.map((root) => [root.cid.toString(), root]))
-    await eachOf(distinct.values(), rpcLimits.atOnce, ({ cid, name, dagBytes, blocks }) =>
-      pinContent(context.deps.pinning(), cid, { label: label ?? name }, { dagBytes, blocks, signal }),
-    )
+    await eachOf(distinct.values(), rpcLimits.atOnce, async ({ cid, name, dagBytes, blocks }) => {
+      const request = { label: label ?? name }
+
+      // Only here has the caller sent every byte. Other calls can link to content that it has never seen.
+      if (publishes(context)) await context.deps.publishing.publishSupplied(cid, request, signal)
+      else await pinContent(context.deps.pinning(), cid, request, { dagBytes, blocks, signal })
+    })
   })
+}
+
+/** In the open network, every pin is public anyway. */
+function publishes({ caller, deps }: RpcContext): boolean {
+  return caller.mayPublish === true && deps.peer.settings.network === 'private'
 }
 
 export function putBlocks(
@@ -167,11 +176,17 @@ export async function pinAt(
 
 /**
  * Moves a pin to the trash. With an access key, the machines that store the content keep it for the retention period,
- * even if this machine is an admin. Throws STILL_NAMED.
+ * even if this machine is an admin. A key that publishes also unpublishes. Throws STILL_NAMED.
  */
-export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<unknown> {
+export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
+  const { deps, caller, signal } = context
+
   return deps.operations.run({ signal }, async (signal) => {
     await requireUnnamed(deps.needOnline().components, cid, { signal })
+
+    const unpublishes = publishes(context) && (await deps.publishing.isPublished(cid, signal))
+    if (unpublishes) await deps.publishing.unpublish(cid.toString(), { signal })
+
     return await unpinContent(deps.pinning(), cid, { isAutomatic: caller.keyId !== undefined, signal })
   })
 }

@@ -68,8 +68,10 @@ export const nodeCommands: Record<string, Command> = {
   'repo/gc': {
     writes: true,
     options: 'quiet|q silent stream-errors',
-    async *many({ deps, signal }) {
-      await deps.peer.gc({ signal })
+    async *many({ deps, caller, signal }) {
+      // A collection that the user asks for also deletes what applications have stored without a pin.
+      if (caller.isRemote) await deps.operations.run({ signal }, (signal) => deps.store.gc({ signal }))
+      else await deps.peer.gc({ signal })
       // The answer is an empty stream.
       yield* []
     },

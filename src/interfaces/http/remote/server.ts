@@ -1,7 +1,8 @@
 // The listener of the setting `api.remote`, for applications on other machines and for load balancers. Probes are open
-// to anybody. Metrics and the operations of allowlist.ts need an access key that was created with `--api`.
+// to anybody. Metrics, the operations of allowlist.ts, Kubo's RPC and the Pinning Service API need an access key that
+// was created with `--api`.
 
-import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import * as commands from '../../../advice/commands.ts'
 import { systemClock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
@@ -11,7 +12,8 @@ import type { Caller } from '../../../peer/kubo/deps.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { serveOperations } from '../answers.ts'
 import type { Drain } from '../drain.ts'
-import { type Exposed, openExposed } from '../exposed.ts'
+import { type Exposed, type Handler, openExposed } from '../exposed.ts'
+import { type Authenticate, ForeignProtocols, foreignRootOf } from '../foreign.ts'
 import { httpLimits } from '../limits.ts'
 import { noSchemas } from '../listen.ts'
 import { Logins } from '../logins.ts'
@@ -35,7 +37,8 @@ export async function openRemoteApi(
   app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
   app.setErrorHandler(sendError)
   app.setNotFoundHandler((request, reply) => sendError(notOffered('this route'), request, reply))
-  const callers = guard(app, peer)
+  const authenticate = byApiKey(peer)
+  const callers = guard(app, peer, authenticate)
 
   app.get('/health', async () => ({ ok: true }))
   serveReady(app, () => peer.ready(), drain)
@@ -58,29 +61,40 @@ export async function openRemoteApi(
   )
   await app.ready()
 
+  const foreign = new ForeignProtocols(peer.rpc, authenticate, { sendsContinue: true })
+  const handler: Handler = (request, response) => {
+    const { url = '' } = request
+    if (foreignRootOf(url)) void foreign.serve(request, response, url)
+    else app.routing(request, response)
+  }
+
   const naming = { what: 'the remote API', flag: commands.config('api.remote') }
-  const { settings } = peer
-  return await openExposed(app.routing, { address, ...naming, settings, drain, clock: systemClock, log })
+  const options = { address, ...naming, settings: peer.settings, headerBytesMax: httpLimits.remoteHeaderBytesMax }
+  return await openExposed(handler, { ...options, drain, clock: systemClock, log })
+}
+
+function byApiKey(peer: LocalPeer): Authenticate {
+  const logins = new Logins(peer.rpc.deps, undefined)
+
+  return async (request, response) => {
+    const caller = await logins.callerOf(request, response)
+    if (!caller.isApi)
+      throw new NodeError('ACCESS_DENIED', `the remote API needs a key from '${commands.keyCreateForApi('NAME')}'`)
+
+    // Turn off nginx's buffering, which would delay watches and progress.
+    response.setHeader('x-accel-buffering', 'no')
+    return { ...caller, isRemote: true }
+  }
 }
 
 /** Authenticates every request but the probes, and returns where it records the callers. */
-function guard(app: FastifyInstance, peer: LocalPeer): WeakMap<FastifyRequest, Caller> {
-  const logins = new Logins(peer.rpc.deps, undefined)
+function guard(app: FastifyInstance, peer: LocalPeer, authenticate: Authenticate): WeakMap<FastifyRequest, Caller> {
   const callers = new WeakMap<FastifyRequest, Caller>()
-
-  const callerOf = async (request: FastifyRequest, reply: FastifyReply): Promise<Caller> => {
-    const caller = await logins.callerOf(request.raw, reply.raw)
-    if (caller.isApi) return caller
-
-    throw new NodeError('ACCESS_DENIED', `the remote API needs a key from '${commands.keyCreateForApi('NAME')}'`)
-  }
 
   app.addHook('onRequest', async (request, reply) => {
     if (probes.has(request.routeOptions.url)) return
-    await callerOf(request, reply)
+    await authenticate(request.raw, reply.raw)
 
-    // Turn off nginx's buffering, which would delay watches and progress.
-    reply.raw.setHeader('x-accel-buffering', 'no')
     if (request.headers.expect?.toLowerCase() === '100-continue') reply.raw.writeContinue()
   })
 
@@ -88,7 +102,7 @@ function guard(app: FastifyInstance, peer: LocalPeer): WeakMap<FastifyRequest, C
   app.addHook('preHandler', async (request, reply) => {
     if (probes.has(request.routeOptions.url)) return
 
-    const caller = await callerOf(request, reply)
+    const caller = await authenticate(request.raw, reply.raw)
     if (request.socket.destroyed) throw new NodeError('CLIENT_GONE', 'the caller went away')
     callers.set(request, caller)
 
