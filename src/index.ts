@@ -23,6 +23,7 @@ export type {
 } from './api/content.ts'
 export type { DagPutOptions, DagStored } from './api/dag.ts'
 export type { DiskInfo, RemovedDisk } from './api/disks.ts'
+export type { IpnsKeyInfo } from './api/ipns.ts'
 export type { KeyInfo } from './api/keys.ts'
 export type { KitChecked, KitCreated, KitInfo, KitRestored } from './api/kits.ts'
 export type { LinkInfo } from './api/links.ts'

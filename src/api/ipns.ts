@@ -1,9 +1,68 @@
 // Operations on IPNS names. `name/publish` and `name/resolve` are in names.ts, under the paths that Kubo uses.
 
+import { allowPartial } from './listing.ts'
 import { byIpnsName, resolved } from './names.ts'
-import { operation } from './operation.ts'
+import { type OptionsOf, operation, positional } from './operation.ts'
+import { bytes, count, nullable, object, optional, quantity, type TypeOf, text } from './schema.ts'
+
+const byKey = positional<[name: string]>({ name: text('the name of a key, such as www') })
+
+const key = object({
+  key: text('the name that the key was given'),
+  name: text('/ipns/k51…'),
+  value: nullable(text()),
+  sequence: nullable(count()),
+  copies: count('on how many machines the key is stored and can be read'),
+  note: optional(text('why the value is not published')),
+})
+export type IpnsKeyInfo = TypeOf<typeof key>
 
 export const ipnsOperations = {
+  create: operation({
+    path: 'ipns/create',
+    summary: 'Create an IPNS key',
+    allows: 'manage',
+    positional: byKey,
+    result: key,
+  }),
+  import: operation({
+    path: 'ipns/import',
+    summary: 'Import an IPNS key; repeating this never brings back an older value',
+    allows: 'manage',
+    positional: positional<[name: string, key: Uint8Array | AsyncIterable<Uint8Array>]>({
+      ...byKey.fields,
+      key: bytes("an Ed25519 or RSA key, as 'ipfs key export' writes it"),
+    }),
+    body: 'key',
+    options: {
+      sequence: optional(count("the sequence number of the name's last record", { maximum: Number.MAX_SAFE_INTEGER })),
+      value: optional(text("that record's /ipfs/ or /ipns/ path; it stays private until its content is published")),
+      ttlMs: optional(quantity('duration', 'how long readers may cache that value; default: 5 minutes')),
+    },
+    result: key,
+  }),
+  export: operation({
+    path: 'ipns/export',
+    summary: "Read the secret of an IPNS key, in the format of 'ipfs key export'",
+    allows: 'manage',
+    positional: byKey,
+    gives: 'bytes',
+  }),
+  list: operation({
+    path: 'ipns/ls',
+    summary: 'List the IPNS keys and their values',
+    allows: 'read',
+    options: allowPartial,
+    gives: 'many',
+    result: key,
+  }),
+  remove: operation({
+    path: 'ipns/rm',
+    summary: 'Remove an IPNS key for good; its last record stays valid until it expires',
+    allows: 'manage',
+    positional: byKey,
+    result: key,
+  }),
   /** Yields the value of a name once it is found, and each later one, until the signal aborts. */
   watch: operation({
     path: 'ipns/watch',
@@ -14,3 +73,5 @@ export const ipnsOperations = {
     result: resolved,
   }),
 }
+
+export type IpnsImportOptions = OptionsOf<typeof ipnsOperations.import>

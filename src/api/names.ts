@@ -148,12 +148,16 @@ export const nameOperations = {
   }),
   publish: operation({
     path: 'name/publish',
-    summary: "Point this peer's IPNS name at content",
+    summary: "Point this peer's IPNS name, or that of a key, at content",
     allows: 'write',
     positional: byRef,
     options: {
+      key: optional(text("an IPNS key to use instead of this peer's own; in a cluster, the content must be published")),
       lifetimeMs: optional(
-        quantity('duration', 'how long the record stays valid after this peer last republished it; default: 48 hours'),
+        quantity(
+          'duration',
+          'how long the record stays valid once it is no longer renewed; default: 48 hours, or 30 days with `key`',
+        ),
       ),
       ttlMs: optional(
         quantity('duration', 'how long readers may cache the record, at most its lifetime; default: 5 minutes'),

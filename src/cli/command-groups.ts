@@ -18,7 +18,7 @@ const programGroups: Groups = {
     provide: 'announce content in the open network, and wait for that',
     pin: 'manage pins, which keep content replicated',
     name: 'manage names for content and short texts',
-    ipns: 'watch an IPNS name',
+    ipns: 'manage IPNS keys, or watch a name',
     export: 'export content as a CAR file',
     import: 'import CAR files',
   },

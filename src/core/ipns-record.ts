@@ -39,6 +39,11 @@ export interface IpnsClaim {
   publishedAtMs?: number | undefined
 }
 
+export interface IpnsSigner extends Pick<Signer, 'sign'> {
+  /** As a protobuf. Set if the name is only the key's hash, so that each record must contain the key. */
+  readonly publicKey?: Uint8Array
+}
+
 /** The specification reserves names with an underscore for a publisher's own signed fields. */
 const publishedField = '_potluckPublishedAt'
 
@@ -48,7 +53,7 @@ const signaturePrefix = fromString('ipns-signature:')
 const library = lazy(() => import('ipns'))
 
 /** A record with V1 and V2 signatures. Throws IPNS_INVALID when the value is too long. */
-export async function makeIpnsRecord(claim: IpnsClaim, signer: Signer): Promise<IpnsRecord> {
+export async function makeIpnsRecord(claim: IpnsClaim, signer: IpnsSigner): Promise<IpnsRecord> {
   const { createIPNSRecordWithExpiration: create, marshalIPNSRecord } = await library()
   const { sequence, validUntilMs, ttlMs, publishedAtMs } = claim
 
@@ -64,6 +69,8 @@ export async function makeIpnsRecord(claim: IpnsClaim, signer: Signer): Promise<
     record.data = encode({ ...decode<object>(record.data), [publishedField]: publishedAtMs })
     record.signatureV2 = signer.sign(concat([signaturePrefix, record.data]))
   }
+
+  if (signer.publicKey) record.pubKey = signer.publicKey
 
   const bytes = marshalIPNSRecord(record)
   if (bytes.byteLength > limits.ipnsRecordBytesMax)

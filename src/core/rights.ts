@@ -74,6 +74,7 @@ const table = {
   },
   publish: { least: 'admin', text: 'publish', operation: 'publish', writes: /^release\/public\// },
   unpublish: { least: 'admin', text: 'unpublish', operation: 'unpublish' },
+  useIpnsKeys: { least: 'admin', text: 'use IPNS keys', writes: /^release\/ipns\// },
   writeRecords: { least: 'member', text: 'write names, pins and folders' },
 } satisfies Record<string, Permission>
 export type Action = keyof typeof table

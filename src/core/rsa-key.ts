@@ -11,8 +11,7 @@ import type { PeerId } from './peer.ts'
 const fieldNumbers = { type: 1, data: 2 } as const
 const rsaKeyType = 0
 /** The accepted range of key sizes. Shorter keys can be broken, and longer ones are slow to verify. */
-const bitsMin = 2_048
-const bitsMax = 8_192
+export const rsaBits = { least: 2_048, most: 8_192 } as const
 
 /** Whether the name is the hash of a key, and not the key itself. */
 export function isHashOfKey(name: PeerId): boolean {
@@ -35,7 +34,8 @@ export function isSignedWith(key: Uint8Array, name: PeerId, bytes: Uint8Array, s
     })
 
     const bits = spki.asymmetricKeyDetails?.modulusLength ?? 0
-    return type === rsaKeyType && bits >= bitsMin && bits <= bitsMax && verify('sha256', bytes, spki, signature)
+    const isAcceptedSize = bits >= rsaBits.least && bits <= rsaBits.most
+    return type === rsaKeyType && isAcceptedSize && verify('sha256', bytes, spki, signature)
   } catch {
     return false
   }

@@ -189,6 +189,7 @@ const subsystems = [
   'gate',
   'health',
   'http-client',
+  'ipns',
   'kits',
   'kubo',
   'links',

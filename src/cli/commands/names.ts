@@ -194,28 +194,35 @@ function registerIpns(name: Parameters<Register>[0]): void {
     args: '<ref>',
     summary: "IPNS: point this peer's name at content; a private cluster keeps it to its own machines",
     flags: [
-      ['--lifetime <time>', 'how long the record stays valid after this peer goes offline (default: 48h)'],
+      ['--key <name>', 'use this IPNS key; its name is public, so a cluster must have published REF'],
+      ['--lifetime <time>', 'how long the record stays valid once nobody renews it (default: 48h; with --key, 30d)'],
       ['--ttl <time>', 'how long readers may cache the record, and how often watchers look it up (default: 5m)'],
     ],
     examples: [
       'potluck name publish bafy…',
       'potluck name publish /ipfs/bafy…/2024 --lifetime 7d',
+      'potluck name publish bafy… --key www',
       'potluck get $(potluck name publish team/handbook)',
     ],
-    async action(context, [ref = ''], { lifetime, ttl }) {
+    async action(context, [ref = ''], { key, lifetime, ttl }) {
       const { output, signal } = context
       const lifetimeMs = durationFlag(output, '--lifetime', lifetime)
       const ttlMs = durationFlag(output, '--ttl', ttl)
 
       await using peer = await context.runningPeer()
-      const { servers, network, ...published } = await peer.names.publish(ref, { lifetimeMs, ttlMs, signal })
+      const options = { key: key as string | undefined, lifetimeMs, ttlMs, signal }
+      const { servers, network, ...published } = await peer.names.publish(ref, options)
       await output.result(published, published.name)
       if (network === 'private')
         output.say(
           `only the machines of this private cluster can resolve the name; '${commands.publish('REF')}' serves content to the open network`,
         )
-      if (servers === 0)
-        output.say('no other peer has the IPNS record yet; it is published as soon as a peer accepts it')
+      if (servers > 0) return
+
+      const isByServingMembers =
+        key !== undefined && network === 'open' && (await peer.status({ signal })).network !== 'open'
+      if (isByServingMembers) output.say('the members that have public.listen send the record to the open network')
+      else output.say('no other peer has the IPNS record yet; it is published as soon as a peer accepts it')
     },
   })
 

@@ -2,7 +2,7 @@
 // sent. The IPNS record's sequence number does not decrease, even on a new disk with the same key, as long as the DHT
 // has the record. DHT servers drop a value after 48 hours, and some let an older record replace a newer one, so a
 // worker signs and republishes the record much more often. After the peer stops, the last record is valid for its
-// lifetime. Each peer has one name; additional keys are not supported.
+// lifetime. Names with keys of their own are published by src/peer/ipns.
 
 import { encode } from '@ipld/dag-cbor'
 import type { IpnsInfo } from '../../api/names.ts'
@@ -61,8 +61,10 @@ export interface Publication {
 
 export class Ipns extends WakeableWorker {
   readonly name = 'publishing'
-  /** Emits this peer's name when it has a new value. */
+  /** Emits this peer's name, or that of one of its keys, when it has a new value. */
   readonly published: Listeners<PeerId>
+  /** Looks a name up among the keys of this peer or its cluster, whose records a private DHT does not have. */
+  ownRecordOf: (name: PeerId, options: Abortable) => Promise<IpnsRecord | undefined> = async () => undefined
   readonly #deps: IpnsDeps
   readonly #newestRecords = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
   #own: OwnPublication | undefined
@@ -248,7 +250,13 @@ export class Ipns extends WakeableWorker {
    */
   async #findNewest(peer: PeerId, options: Abortable): Promise<IpnsRecord | undefined> {
     const { dht, signer, clock, log } = this.#deps
-    const values = await dht.getValues(ipnsKeyOf(peer), options)
+    const [values, ofOwnKey] = await Promise.all([
+      dht.getValues(ipnsKeyOf(peer), options),
+      this.ownRecordOf(peer, options).catch((error: unknown) => {
+        log.debug(`could not look for ${peer} among the IPNS keys: ${sentenceOf(error)}`)
+      }),
+    ])
+    if (ofOwnKey) values.push(ofOwnKey.bytes)
     const cachedBefore = this.#newestRecords.get(peer)
     if (cachedBefore) values.push(cachedBefore.bytes)
     if (this.#own && peer === signer.self) {
@@ -279,7 +287,7 @@ export class Ipns extends WakeableWorker {
 }
 
 /** Throws LIFETIME_INVALID. */
-function requireLifetime(lifetimeMs: number): void {
+export function requireLifetime(lifetimeMs: number): void {
   const least = routingTimes.ipnsLifetimeMinMs
   const isValid = lifetimeMs >= least && lifetimeMs <= routingTimes.ipnsLifetimeMostMs
   if (!isValid)

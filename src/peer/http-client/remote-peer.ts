@@ -77,7 +77,8 @@ function callOf({ positional, body }: Operation, given: unknown[]): Call {
   const call: Call = { args, signal, onProgress }
   if (body === undefined || typeof args[body] === 'string') return call
 
-  call.body = args[body] as AsyncIterable<Uint8Array>
+  const content = args[body] as Uint8Array | AsyncIterable<Uint8Array>
+  call.body = content instanceof Uint8Array ? Readable.from([content]) : content
   delete args[body]
   return call
 }

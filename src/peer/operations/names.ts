@@ -10,9 +10,11 @@ import { RecordsError } from '../../content/records/errors.ts'
 import { parsePolicy, watchNames } from '../../content/records/names.ts'
 import { isUnanswered } from '../../core/inconclusive.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { ipnsInfo } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
+import type { IpnsKeys } from '../ipns/keys.ts'
 import type { Components } from '../node/assemble.ts'
 import { hasRecords, requireMember, requireRecords } from '../node/membership.ts'
 import type { OnlineDeps } from '../node/online.ts'
@@ -25,6 +27,7 @@ import { type NameResolvers, publishable } from './refs.ts'
 export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   follow: OnlineLifecycle['follow']
   operations: Operations
+  keys: Pick<IpnsKeys, 'publish'>
   /** True if the peer runs in the open network. */
   isOpen: () => boolean
   /** Throws NO_PEER while the peer is offline. */
@@ -40,14 +43,20 @@ export function peerNames(deps: NamesDeps): PeerNames {
   return { ...ipnsMethods(deps), ...clusterNameMethods(deps) }
 }
 
-function ipnsMethods({ operations, needOnline, isOpen }: NamesDeps): Pick<PeerNames, IpnsMethod> {
+function ipnsMethods({ operations, keys, needOnline, isOpen }: NamesDeps): Pick<PeerNames, IpnsMethod> {
   return {
-    publish: (ref, { lifetimeMs, ttlMs, ...options } = {}) =>
+    publish: (ref, { key = 'self', lifetimeMs, ttlMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const components = needOnline()
         const { ipns, members } = components
-        const value = await publishable(ref, resolversOf(components), members.self, { signal })
+        const valueFor = (name: PeerId): Promise<string> => publishable(ref, resolversOf(components), name, { signal })
 
+        if (key !== 'self') {
+          const { name, record, servers } = await keys.publish(key, { valueFor, lifetimeMs, ttlMs, signal })
+          return { ...ipnsInfo(name, record), servers, network: 'open' }
+        }
+
+        const value = await valueFor(members.self)
         const { record, servers } = await ipns.publish(value, { lifetimeMs, ttlMs, signal })
         return { ...ipnsInfo(members.self, record), servers, network: isOpen() ? 'open' : 'private' }
       }),

@@ -2,6 +2,8 @@
 // state, so they can be built while it is offline.
 import type { PeerIpns, PeerNames } from '../../../api/operations.ts'
 import type { RoutingIndex } from '../../../core/routing-index.ts'
+import { IpnsKeys } from '../../ipns/keys.ts'
+import { PublicNames } from '../../ipns/public-names.ts'
 import { Dag } from '../dag.ts'
 import { peerIpns } from '../ipns.ts'
 import { peerNames } from '../names.ts'
@@ -16,24 +18,29 @@ export interface ContentParts {
   routing: RoutingIndex
   names: PeerNames
   ipns: PeerIpns
+  ipnsKeys: IpnsKeys
+  publicNames: PublicNames
   unpinned: UnpinnedBlocks
   replacements: PinReplacements
   dag: Dag
 }
 
-export function assembleContent({ ports, state, operations }: PeerBase): ContentParts {
-  const { store, readable, environment, hubPort, clock, log } = ports
+export function assembleContent({ ports, state, operations, activities }: PeerBase): ContentParts {
+  const { store, readable, environment, hubPort, clock, random, log } = ports
   const { config, online, needOnline, follow, pinning } = state
 
   const reading = new Reading({ readable, operations, config, online })
   const routing = routingIndex({ operations, hubPort, clock }, needOnline)
+
+  const publicNames = new PublicNames({ follow, needOnline, activity: activities.cluster, clock, random, log })
+  const keys = new IpnsKeys({ operations, needOnline, publicNames, clock, random })
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
-  const names = peerNames({ operations, isOpen, follow, needOnline: () => needOnline().components, clock, log })
-  const ipns = peerIpns({ operations, follow, needOnline, clock, log })
+  const names = peerNames({ operations, keys, isOpen, follow, needOnline: () => needOnline().components, clock, log })
+  const ipns = peerIpns({ operations, keys, follow, needOnline, clock, log })
 
   const unpinned = new UnpinnedBlocks({ store, environment, operations, capacity: () => config().capacity })
   const replacements = new PinReplacements({ store, readable, needOnline, pinning, clock, log })
   const dag = new Dag({ readable, operations, needOnline, pinning, reading, unpinned, replacements })
 
-  return { reading, routing, names, ipns, unpinned, replacements, dag }
+  return { reading, routing, names, ipns, ipnsKeys: keys, publicNames, unpinned, replacements, dag }
 }

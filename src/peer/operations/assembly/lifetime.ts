@@ -34,7 +34,7 @@ export class Lifetime {
   }
 
   async goOnline(rpc: Rpc): Promise<void> {
-    const { lifecycle, replacements, publishing, tickets, mounts } = this.#parts
+    const { lifecycle, replacements, publicNames, publishing, tickets, mounts } = this.#parts
 
     await lifecycle.open()
     await lifecycle.finishJoin()
@@ -43,6 +43,7 @@ export class Lifetime {
     this.#scope.defer(lifecycle.follow((online) => replacements.follow(online)))
 
     await this.#scope.use(rpc).resume()
+    publicNames.start(this.#scope)
     await publishing.start(this.#scope)
     await tickets.start(this.#scope)
     mounts.resume()
