@@ -10,7 +10,7 @@ import type { BlockStore } from '../../core/ports.ts'
 import { decodeState, nodes } from '../../folders/map/encoding.ts'
 import { NodeError } from '../home/errors.ts'
 
-/** A server keeps the key of every published block in memory. */
+/** A walk keeps the key of every block in memory. */
 const blocksMax = 2_000_000
 
 export function privateContent(what: string): NodeError {
@@ -51,15 +51,15 @@ function tryDecode<T>(decode: () => T): T | undefined {
 }
 
 export interface Contents {
-  /** The stored blocks, by `keyOfBlock`. */
-  keys: Set<string>
+  /** The sizes of the stored blocks, by `keyOfBlock`. */
+  sizes: Map<string, number>
   storedBytes: number
   isWhole: boolean
 }
 
 /** Walks the stored part of a DAG without reading its raw leaves. Throws DAG_TOO_LARGE, and as `publicLinks` does. */
 export async function storedContents(store: BlockStore, root: CID, { signal }: Abortable): Promise<Contents> {
-  const contents = { keys: new Set<string>(), storedBytes: 0, isWhole: true }
+  const contents = { sizes: new Map<string, number>(), storedBytes: 0, isWhole: true }
   // The nodes whose links have been followed, by codec and key. The key alone would not do: the same bytes can be a
   // node with links under one codec, and a leaf under another.
   const expanded = new Set<string>()
@@ -74,11 +74,12 @@ export async function storedContents(store: BlockStore, root: CID, { signal }: A
     }
 
     const key = keyOfBlock(cid)
-    if (!contents.keys.has(key)) {
-      contents.keys.add(key)
-      contents.storedBytes += store.sizeOf(cid) ?? 0
+    if (!contents.sizes.has(key)) {
+      const sizeBytes = store.sizeOf(cid) ?? 0
+      contents.sizes.set(key, sizeBytes)
+      contents.storedBytes += sizeBytes
     }
-    if (contents.keys.size > blocksMax)
+    if (contents.sizes.size > blocksMax)
       throw new FilesError('DAG_TOO_LARGE', `${root} has over ${blocksMax} blocks; publish it in parts`)
 
     const node = `${cid.code}/${key}`

@@ -1,12 +1,11 @@
 // A member's second libp2p host, which is in the open network. It has its own identity and datastore, speaks none of
-// the cluster's protocols, and sees only the blocks that were passed to `show`.
+// the cluster's protocols, and sees only the blocks for which `isShown` is true.
 
 import type { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { entriesBelow } from '../../content/files/read/entries.ts'
 import { StoreError } from '../../content/store/errors.ts'
-import { keyOfBlock } from '../../core/block.ts'
 import type { BlockStore, Table } from '../../core/ports.ts'
 import { openExchange } from '../../network/exchange/exchange.ts'
 import { ThrottleShare } from '../../network/exchange/throttle.ts'
@@ -23,9 +22,6 @@ import type { OnlineDeps } from '../node/online.ts'
 
 export interface PublicHost extends AsyncDisposable, Pick<Host, 'network' | 'dht' | 'reach'> {
   readonly announcer: Announcer
-  /** Serves these blocks, given by `keyOfBlock`, until the returned function is called. */
-  show(keys: readonly string[]): () => void
-  isShown(cid: CID): boolean
   /**
    * Withdraws the roots that were unpublished while this host was closed, and then starts the announcer. After a
    * success, further calls do nothing.
@@ -33,7 +29,9 @@ export interface PublicHost extends AsyncDisposable, Pick<Host, 'network' | 'dht
   startAnnouncing(isServed: (root: CID) => boolean, signal: AbortSignal): Promise<void>
 }
 
-type PublicHostDeps = Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log'>
+interface PublicHostDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log'> {
+  isShown(cid: CID): boolean
+}
 
 /** Throws as `openHost` does. */
 export async function openPublicHost(deps: PublicHostDeps, config: Config, throttles: Throttles): Promise<PublicHost> {
@@ -45,10 +43,7 @@ export async function openPublicHost(deps: PublicHostDeps, config: Config, throt
   const host = scope.use(await openHost({ clock, random, log, datastore }, publicOptions(config, identity)))
   const { network, dht, reach } = host
 
-  // Publications may share blocks, so each block has a reference count.
-  const counts = new Map<string, number>()
-  const isShown = (cid: CID): boolean => counts.has(keyOfBlock(cid))
-  const shown = viewOf(store, isShown)
+  const shown = viewOf(store, deps.isShown)
   const serving = { store: shown, linksOf, findProviders: async function* () {}, clock, log }
   const upload = new ThrottleShare(deps, throttles.upload)
   scope.use(await openExchange({ ...serving, network: throttledNetwork(network, { ...throttles, upload }) }))
@@ -77,18 +72,12 @@ export async function openPublicHost(deps: PublicHostDeps, config: Config, throt
     isAnnouncing = true
   }
 
-  const show = (keys: readonly string[]): (() => void) => {
-    addCounts(counts, keys, 1)
-    return () => addCounts(counts, keys, -1)
-  }
   const closing = scope.move()
   return {
     network,
     dht,
     reach,
     announcer,
-    show,
-    isShown,
     startAnnouncing,
     [Symbol.asyncDispose]: () => closing.close(),
   }
@@ -122,14 +111,6 @@ function publicOptions(config: Config, identity: Uint8Array): HostOptions {
     ...(certificate && { certificate }),
     ...(proxies && { proxies }),
     ...(version && { version }),
-  }
-}
-
-function addCounts(counts: Map<string, number>, keys: readonly string[], change: number): void {
-  for (const key of keys) {
-    const count = (counts.get(key) ?? 0) + change
-    if (count > 0) counts.set(key, count)
-    else counts.delete(key)
   }
 }
 

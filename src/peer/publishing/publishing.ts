@@ -12,7 +12,7 @@ import type { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import { publicationKey, publicationTag } from '../../content/pins/pin.ts'
 import { parseCid } from '../../core/cid.ts'
-import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
+import { acceptPartial, type Concluded, Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -29,7 +29,7 @@ import type { Operations } from '../operations/in-flight.ts'
 import { type PinRequestOptions, pinContent } from '../operations/pins.ts'
 import { storedContents } from './contents.ts'
 import { type PublicPinDeps, pinForPublishing } from './pinning.ts'
-import { listRecords, type Publication, publicationOf, publicationValues } from './record.ts'
+import { type Publication, publicationOf, publicationValues, recordPages } from './record.ts'
 import {
   type Answer,
   askedMax,
@@ -45,7 +45,8 @@ import {
   unconfirmedOf,
   whyUnannounced,
 } from './reports.ts'
-import { hasPublicCopies, PublicServer } from './server.ts'
+import { hasPublicCopies } from './served-copy.ts'
+import { PublicServer } from './server.ts'
 
 /** How long a command waits for the servers to follow, before it reports what they are doing. */
 const settleMs = 5_000
@@ -183,19 +184,21 @@ export class Publishing {
 
   async *#list(signal: AbortSignal): AsyncGenerator<Published> {
     const { records, ledger } = requireMember(this.#deps.needOnline().components)
-    const listing = await listRecords(records, { signal })
-    const publications = acceptPartial(listing).flatMap((found) => publicationOf(found, ledger) ?? [])
+    let doubtfulPage: Concluded<unknown> | undefined
 
-    for (const chunk of chunksOf(publications, askedMax)) {
-      const answers = await this.#askAll(
-        { cids: chunk.map(({ cid }) => cid), hasChanged: false, isUrgent: false },
-        signal,
-      )
-      yield* chunk.map((publication, at) => infoOf(publication, answers, at))
+    for await (const page of recordPages(records, { signal })) {
+      if (page instanceof Inconclusive) doubtfulPage ??= page
+      const publications = acceptPartial(page).flatMap((found) => publicationOf(found, ledger) ?? [])
+
+      for (const chunk of chunksOf(publications, askedMax)) {
+        const cids = chunk.map(({ cid }) => cid)
+        const answers = await this.#askAll({ cids, hasChanged: false, isUrgent: false }, signal)
+        yield* chunk.map((publication, at) => infoOf(publication, answers, at))
+      }
     }
 
     // Only after the partial list, throw if too few members answered.
-    requireConclusive(listing)
+    requireConclusive(doubtfulPage)
   }
 
   /** Asks the members until none is in one of `transientStates`, or the time is up. Skips the `silent` ones. */
@@ -245,7 +248,7 @@ export class Publishing {
 
   #answer({ cids, hasChanged, isUrgent }: Question): Promise<Report> {
     return this.#turns.run(async () => {
-      if (hasChanged) this.#server?.wake()
+      if (hasChanged) this.#server?.readAgain(cids)
       if (isUrgent) for (const cid of cids) this.#server?.provideSoon(cid)
 
       return this.#server?.report(cids) ?? { kind: 'off' }

@@ -3,10 +3,8 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
-import { parseVersion } from '../../content/records/encoding.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found } from '../../content/records/types.ts'
-import { covers } from '../../content/records/version.ts'
 import { isPrivateBlock } from '../../core/block.ts'
 import { type Concluded, joinReads, mapRead, pagesBelow } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
@@ -48,21 +46,14 @@ export function publicationOf({ key, siblings }: Found, rights: Pick<Rights, 'wa
 
 /** The records of all publications, including ended ones. The result is inconclusive if that of any page is. */
 export async function listRecords(records: Records, options: Abortable): Promise<Concluded<Found[]>> {
-  // `pagesBelow` calls `list` for each page. Give it `listVersions`, which includes removed records.
-  const withRemoved: Pick<Records, 'list'> = { list: (prefix, page = {}) => records.listVersions(prefix, page) }
-  const pages = pagesBelow(withRemoved, publicationPrefix, options)
-
-  const entriesByPage = await Array.fromAsync(pages, (page) => mapRead(page, ({ entries }) => entries))
-  return joinReads(entriesByPage)
+  return joinReads(await Array.fromAsync(recordPages(records, options)))
 }
 
-/** Chooses between two reads of a record: `found` if it has a write that `knownRecord` lacks, else `knownRecord`. */
-export function laterRecord(knownRecord: Found | undefined, found: Found): Found {
-  if (!knownRecord) return found
+/** Like `listRecords`, one page at a time. */
+export async function* recordPages(records: Records, options: Abortable): AsyncGenerator<Concluded<Found[]>> {
+  // `pagesBelow` calls `list` for each page. Give it `listVersions`, which includes removed records.
+  const withRemoved: Pick<Records, 'list'> = { list: (prefix, page = {}) => records.listVersions(prefix, page) }
 
-  // A record's `context` encodes a version vector: for each store, how many of its writes the record includes.
-  const knownWrites = parseVersion(knownRecord.context).seen
-  const foundWrites = parseVersion(found.context).seen
-  const hasNews = [...foundWrites].some(([store, count]) => !covers(knownWrites, { store, count }))
-  return hasNews ? found : knownRecord
+  for await (const page of pagesBelow(withRemoved, publicationPrefix, options))
+    yield mapRead(page, ({ entries }) => entries)
 }

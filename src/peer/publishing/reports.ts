@@ -82,14 +82,22 @@ export function servingOf(answers: readonly Answer[], at = 0): Pick<Published, '
   const found = { servers: serving.map(({ peer }) => peer), addresses: hosts.flatMap(({ addresses }) => addresses) }
 
   if (hosts.length === 0) return { ...found, note: whyUnserved(answers, at) }
+
+  const failures = answers.filter((answer) => stateOf(answer, at).kind === 'failing')
+  const notes = [whyUnfindable(hosts) ?? [], ...failures.map((answer) => obstacleOf(answer, at) ?? [])].flat()
+  return notes.length > 0 ? { ...found, note: notes.join('; ') } : found
+}
+
+/** Why others may not find what these members serve. */
+function whyUnfindable(hosts: readonly Extract<Report, { kind: 'listening' }>[]): string | undefined {
   if (hosts.every(({ isUnreachable }) => isUnreachable))
-    return { ...found, note: 'others cannot connect to the members that serve it; open the port of public.listen' }
-  if (found.addresses.length === 0)
-    return { ...found, note: 'no serving member knows an address at which others reach it; set public.announce there' }
-  if (hosts.some(({ hasDht }) => hasDht)) return found
+    return 'others cannot connect to the members that serve it; open the port of public.listen'
+  if (hosts.every(({ addresses }) => addresses.length === 0))
+    return 'no serving member knows an address at which others reach it; set public.announce there'
+  if (hosts.some(({ hasDht }) => hasDht)) return undefined
 
   const advice = `'${commands.config('public.bootstrap', 'public')}' on a serving member joins the public one`
-  return { ...found, note: `it is served but not announced, because no DHT has been reached; ${advice}` }
+  return `it is served but not announced, because no DHT has been reached; ${advice}`
 }
 
 function whyUnserved(answers: readonly Answer[], at: number): string {
@@ -116,7 +124,7 @@ function obstacleOf(answer: Answer, at: number): string | undefined {
 
 /** After `unpublish`: names the members that have not confirmed it. */
 export function unconfirmedOf(answers: readonly Answer[]): { unconfirmed: PeerId[]; note?: string } {
-  const mayServe = answers.filter((answer) => ['serving', 'silent'].includes(stateOf(answer).kind))
+  const mayServe = answers.filter((answer) => ['serving', 'fetching', 'silent'].includes(stateOf(answer).kind))
   const unconfirmed = mayServe.map(({ peer }) => peer)
   if (unconfirmed.length === 0) return { unconfirmed }
 

@@ -1,110 +1,151 @@
-// One publication on a serving member. That member need not be one of those that store the pin, so it keeps the whole
-// DAG under a named root of its own. If it does store the pin, the blocks are still stored only once.
-import type { CID } from 'multiformats/cid'
-import { abortable } from '../../base/abort.ts'
-import { sentenceOf } from '../../base/errors.ts'
+// Stores and releases one publication on a serving member. That member need not be one of those that store the pin, so
+// it keeps the whole DAG under a named root of its own. If it does store the pin, the blocks are still stored only once.
+import { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
-import type { Slots } from '../../base/slots.ts'
-import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import { blockSpace, spareOf } from '../../content/store/disk-space.ts'
 import { formatSize } from '../../core/units.ts'
-import type { Components } from '../node/assemble.ts'
-import type { OnlineDeps } from '../node/online.ts'
-import { publicLinks, storedContents } from './contents.ts'
-import type { PublicHost } from './public-host.ts'
-import type { CopyState } from './reports.ts'
+import type { Announcer } from '../../network/routing/announcer.ts'
+import type { Config } from '../home/config.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import type { PublicBlockIndex } from './block-index.ts'
+import { type Contents, publicLinks, storedContents } from './contents.ts'
+import { type CopyTable, copyIdOf, type Obstacle } from './copy-table.ts'
 
-export const rootPrefix = 'public/'
-export const untilWoken: StepResult = { next: 'later', delayMs: Number.POSITIVE_INFINITY }
+export const copiesTable = 'public-copies'
+const rootPrefix = 'public/'
+/** The roots of copies that are no longer served, and wait for their release. */
+const endedPrefix = 'unpublished/'
 
-/** The pause between checks. A failing disk reports many lost blocks, and each check walks the DAG. */
-const checkRestMs = 2_000
-
-interface CopyDeps extends Pick<OnlineDeps, 'home' | 'store'> {
-  components: Pick<Components, 'exchange' | 'pins'>
-  host: PublicHost
-  fetches: Slots
+export function hasPublicCopies(store: OnlineDeps['store']): boolean {
+  const hasRows = [...store.table(copiesTable).range({ limit: 1 })].length > 0
+  return hasRows || [rootPrefix, endedPrefix].some((prefix) => store.pins.names(prefix).length > 0)
 }
 
-export class ServedCopy extends WakeableWorker {
-  readonly name = 'storing published content'
-  readonly cid: CID
-  state: CopyState = { kind: 'fetching' }
-  readonly #deps: CopyDeps
-  #hide: (() => void) | undefined
+interface CopiesDeps extends Pick<OnlineDeps, 'home' | 'store'> {
+  online: Online
+  config: () => Config
+  table: CopyTable
+  index: PublicBlockIndex
+  /** Undefined while there is no public host. */
+  announcer: () => Announcer | undefined
+}
 
-  constructor(deps: CopyDeps, cid: CID) {
-    super()
+export class ServedCopies {
+  readonly #deps: CopiesDeps
+  /** The room that the running fetches may still need. */
+  #comingBytes = 0
+
+  constructor(deps: CopiesDeps) {
     this.#deps = deps
-    this.cid = cid
   }
 
-  status(): string {
-    return `${this.cid}: ${this.state.kind}`
+  /** Whether the copy was complete once, and has not been given up since. */
+  isKept(id: string): boolean {
+    return this.#deps.store.pins.kept(rootPrefix + id) !== undefined
   }
 
-  restMs(): number {
-    return checkRestMs
-  }
+  /**
+   * Makes the table agree with the roots, which are all that releases before 0.7.0 change. Unless `isServing`, it ends
+   * every copy.
+   */
+  adoptRoots({ isServing }: { isServing: boolean }): void {
+    const { store, table } = this.#deps
 
-  async step(signal: AbortSignal): Promise<StepResult> {
-    const { host } = this.#deps
+    for (const id of table.ids()) {
+      const row = table.get(id)
+      const wasComplete = row !== undefined && !row.isQueued && !row.obstacle
+      if (!isServing || (wasComplete && !this.isKept(id))) table.unpublish(id)
+    }
 
-    try {
-      const keys = await this.#complete(signal)
-      signal.throwIfAborted()
+    for (const prefix of [rootPrefix, endedPrefix]) {
+      for (const name of store.pins.names(prefix)) {
+        const id = name.slice(prefix.length)
+        if (table.get(id)) continue
 
-      this.#hide ??= host.show([...keys])
-      await host.announcer.announce(this.cid, { signal })
-      this.state = { kind: 'serving' }
-      return untilWoken
-    } catch (error) {
-      this.state = { kind: 'failing', why: sentenceOf(error) }
-      throw error
+        table.publish(store.pins.kept(name) ?? CID.parse(id))
+        if (!isServing || prefix === endedPrefix) table.unpublish(id)
+      }
     }
   }
 
-  /** Stops serving at once. Stop the worker first, or it serves the blocks again. */
-  hide(): void {
-    this.#hide?.()
-    this.#hide = undefined
+  /** Stores what is missing, and then shows and announces the blocks. Throws NO_ROOM, and as a fetch does. */
+  async complete(cid: CID, signal: AbortSignal): Promise<undefined> {
+    const { store, index, announcer } = this.#deps
+    const id = copyIdOf(cid)
+
+    let contents = await storedContents(store, cid, { signal })
+    if (!contents.isWhole || !this.isKept(id)) {
+      await this.#fetch(cid, contents, signal)
+      contents = await storedContents(store, cid, { signal })
+    }
+    if (!contents.isWhole) throw new PinsError('NOT_KEPT', 'some of its blocks cannot be read')
+
+    await index.add(id, contents.sizes, signal)
+    await announcer()?.announce(cid, { signal })
   }
 
-  /** Stores what is missing, and returns the keys of all blocks. */
-  async #complete(signal: AbortSignal): Promise<Set<string>> {
-    const { store, fetches } = this.#deps
-    const name = rootPrefix + this.cid.toV1()
+  /** Withdraws an unpublished copy from the DHT and releases it, unless the result says why it has to stay. */
+  async release(cid: CID, signal: AbortSignal): Promise<Obstacle | undefined> {
+    const { store, index, online, announcer } = this.#deps
+    const id = copyIdOf(cid)
 
-    const before = await storedContents(store, this.cid, { signal })
-    if (before.isWhole && store.pins.kept(name)) return before.keys
-    if (this.state.kind === 'serving') this.state = { kind: 'fetching' }
+    // Rename the root, so that an earlier release cannot take it for a published one.
+    if (this.isKept(id)) await store.pins.keep(endedPrefix + id, cid, { drops: rootPrefix + id })
+    await announcer()?.withdraw(cid, { signal })
+    await index.remove(id, signal)
+
+    if (!store.pins.kept(endedPrefix + id)) return undefined
+    if (await this.#isLastCopy(cid, signal)) return { kind: 'needed', why: 'no other member has a copy yet' }
+
+    await store.pins.release([endedPrefix + id], { kind: 'cache' })
+    online.collectSoon()
+    return undefined
+  }
+
+  async #fetch(cid: CID, stored: Contents, signal: AbortSignal): Promise<void> {
+    const { store, online } = this.#deps
+    const id = copyIdOf(cid)
 
     await using scope = new Scope()
-    if (!before.isWhole) {
-      // A slot that is granted after an abort must be released too.
-      const slot = fetches.take(1)
-      scope.defer(() => void slot.then((release) => release()))
+    if (!stored.isWhole) scope.defer(await this.#reserve(cid, stored.storedBytes, signal))
 
-      await abortable(slot, signal)
-      await this.#requireRoom(before.storedBytes, signal)
-    }
-
-    using lease = store.lease(`publish ${this.cid}`)
-    await using session = this.#deps.components.exchange.session(this.cid, lease, { background: true, signal })
-    await session.fetchDag(this.cid, { linksOf: publicLinks, copiesReferences: true, signal })
-    await store.pins.keep(name, this.cid)
-
-    const after = await storedContents(store, this.cid, { signal })
-    if (!after.isWhole) throw new PinsError('NOT_KEPT', 'some of its blocks cannot be read')
-    return after.keys
+    using lease = store.lease(`publish ${cid}`)
+    await using session = online.components.exchange.session(cid, lease, { background: true, signal })
+    await session.fetchDag(cid, { linksOf: publicLinks, copiesReferences: true, signal })
+    await store.pins.keep(rootPrefix + id, cid, { drops: endedPrefix + id })
   }
 
-  async #requireRoom(storedBytes: number, signal: AbortSignal): Promise<void> {
-    const pin = await this.#deps.components.pins.status(this.cid, { signal })
-    const neededBytes = (pin?.size ?? 0) - storedBytes
+  /** Reserves room for the rest of a DAG, until the returned function is called. Throws NO_ROOM. */
+  async #reserve(cid: CID, storedBytes: number, signal: AbortSignal): Promise<() => void> {
+    const { online, config, store, index } = this.#deps
+    const pin = await online.components.pins.status(cid, { signal })
+    const neededBytes = Math.max(0, (pin?.size ?? 0) - storedBytes)
+    const needed = formatSize(neededBytes)
 
-    if (neededBytes > spareOf(await blockSpace(this.#deps)))
-      throw new PinsError('NO_ROOM', `its disk has no room for another ${formatSize(neededBytes)}`)
+    const spareBytes = spareOf(await blockSpace(this.#deps))
+    if (this.#comingBytes + neededBytes > spareBytes)
+      throw new PinsError('NO_ROOM', `its disk has no room for another ${needed}`)
+
+    // A member without capacity holds no replicas, and only its disk limits what it serves. A repair adds nothing.
+    const { capacity } = config()
+    const isLimited = capacity > 0 && !this.isKept(copyIdOf(cid))
+    // Replicas and published content may be the same blocks, so their sizes cannot be added.
+    const usedBytes = Math.max(store.heldBytes ?? 0, index.sizeBytes + this.#comingBytes)
+    if (isLimited && usedBytes + neededBytes > capacity)
+      throw new PinsError('NO_ROOM', `its capacity of ${formatSize(capacity)} has no room for another ${needed}`)
+
+    this.#comingBytes += neededBytes
+    return () => {
+      this.#comingBytes -= neededBytes
+    }
+  }
+
+  /** True while the content is pinned and no holder has it. Repair then needs this copy. */
+  async #isLastCopy(cid: CID, signal: AbortSignal): Promise<boolean> {
+    const { pins, ledger, members } = this.#deps.online.components
+    if (ledger.roleOf(members.self) === 'storage') return false
+
+    return (await pins.status(cid, { signal }))?.held === 0
   }
 }

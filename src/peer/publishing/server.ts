@@ -1,63 +1,47 @@
-// Runs on a member with `public.listen`: opens the public host, and serves a copy for each publication in the records.
-// After that setting is cleared, it only releases the copies. Each copy is kept by a named *root* in the store. When a
+// Runs on a member that serves published content, and connects the parts that do so: the follower of the records, the
+// worker that stores the copies, and the public host. Once serving is turned off, it only releases the copies. When a
 // publication ends, its copy is first hidden, then withdrawn from the DHT, and finally released.
 import type { CID } from 'multiformats/cid'
+import { abortable } from '../../base/abort.ts'
+import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
-import { Lru } from '../../base/lru.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import { Scope } from '../../base/scope.ts'
-import { Slots } from '../../base/slots.ts'
-import { runWorkers, type StepResult, WakeableWorker, WorkerLoop, whileActive } from '../../base/worker.ts'
-import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
-import type { Found } from '../../content/records/types.ts'
+import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
 import { keyOfBlock } from '../../core/block.ts'
-import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
 import type { Config } from '../home/config.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
+import { PublicBlockIndex } from './block-index.ts'
+import { CopyTable, copyIdOf, rootOf } from './copy-table.ts'
+import { CopyWorker, untilWoken } from './copy-worker.ts'
 import { openPublicHost, type PublicHost } from './public-host.ts'
-import { laterRecord, listRecords, publicationOf } from './record.ts'
-import { addressesMax, type RecordState, type Report } from './reports.ts'
-import { rootPrefix, ServedCopy, untilWoken } from './served-copy.ts'
+import { PublicationFollower } from './record-follower.ts'
+import { addressesMax, type CopyState, type RecordState, type Report } from './reports.ts'
+import { copiesTable, ServedCopies } from './served-copy.ts'
 
-/** How often the records are listed. Changes arrive through a watch, so listings only make up for lost messages. */
-const relistMs = 60_000
-/** The pause after a listing, which turns a burst of events into few listings. */
-const listRestMs = 1_000
-/** Concurrent fetches. There are several, so that one unavailable DAG does not delay the others. */
-const fetchesMax = 4
-/** How many records' latest versions are remembered. One matters only until every member that stores it has it. */
-const versionsMax = 10_000
 /** Concurrent announcements that users wait for. A member whose request is left out repeats it. */
 const urgentMax = 16
-/** The roots of copies that are no longer served, and wait for their release. */
-const endedPrefix = 'unpublished/'
-
-export function hasPublicCopies({ pins }: OnlineDeps['store']): boolean {
-  return [rootPrefix, endedPrefix].some((prefix) => pins.names(prefix).length > 0)
-}
+/** How many roots are passed to a new announcer without a pause for other work. */
+const rootsPerSlice = 256
 
 interface ServerDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log' | 'activity'> {
   online: Online
   config: () => Config
 }
 
-interface Served {
-  copy: ServedCopy
-  loop: WorkerLoop
-}
-
-export class PublicServer extends WakeableWorker implements AsyncDisposable {
+export class PublicServer implements Worker, AsyncDisposable {
   readonly name = 'serving published content'
   readonly #deps: ServerDeps
-  readonly #isServing: boolean
   readonly #scope = new Scope()
-  readonly #fetches = new Slots(fetchesMax)
-  /** By record key. */
-  readonly #served = new Map<string, Served>()
-  /** Copies that are hidden, but may still be fetching or announced. */
-  readonly #hidden: Served[] = []
-  /** The latest known version of each record, which keeps an outdated answer from reviving a publication. */
-  readonly #latestRecords = new Lru<string, Found>(versionsMax)
+  readonly #table: CopyTable
+  readonly #index: PublicBlockIndex
+  readonly #copies: ServedCopies
+  /** Undefined if this member does not serve. */
+  readonly #follower: PublicationFollower | undefined
+  /** Resolves after the first listing. Nothing is shown before, because it may have been unpublished meanwhile. */
+  readonly #listed = Promise.withResolvers<void>()
+  #hasListed = false
   /** The running announcements that users wait for, by `keyOfBlock`. */
   readonly #urgent = new Map<string, Promise<unknown>>()
   readonly #closed = new AbortController()
@@ -65,60 +49,76 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   #failure: string | undefined
 
   constructor(deps: ServerDeps, { isServing }: { isServing: boolean }) {
-    super()
+    const { store, online, clock, log } = deps
+    const table = new CopyTable(store.table(copiesTable))
+    const index = new PublicBlockIndex(store.table(copiesTable))
     this.#deps = deps
-    this.#isServing = isServing
+    this.#table = table
+    this.#index = index
+
+    this.#copies = new ServedCopies({ ...deps, table, index, announcer: () => this.#host?.announcer })
+    this.#copies.adoptRoots({ isServing })
 
     this.#scope.defer(() => this.#close())
-    runWorkers(this.#scope, deps, [this])
+    const copyWorker = this.#scope.use(new CopyWorker({ table, copies: this.#copies, clock, log }))
+    runWorkers(this.#scope, deps, [copyWorker])
     if (!isServing) return
 
-    const { records, ledger } = deps.online.components
-    this.#scope.defer(records.watch(publicationPrefix, (found) => this.#apply(found)))
-    // A gap means that the watch may have missed changes. If that is likely, list at once. Otherwise only end an idle
-    // period, in which the periodic listing is paused.
-    const onGap = records.onGap((gap) => {
-      if (gap === 'likely') this.wake()
-      else deps.activity?.note()
-    })
-    this.#scope.defer(onGap)
-    this.#scope.defer(ledger.onChange(() => this.wake()))
-    this.#scope.defer(deps.store.onLost(() => this.#checkCopies()))
+    const { records, ledger } = online.components
+    this.#follower = new PublicationFollower({ records, ledger, table, clock, log }, this.#scope)
+    this.#follower.onListed = () => {
+      this.#hasListed = true
+      this.#listed.resolve()
+    }
+    runWorkers(this.#scope, deps, [this.#follower, this])
+
+    this.#scope.defer(store.onLost((cid) => this.#recheck(cid)))
+    if (store.hasLosses) this.#recheck(undefined)
   }
 
   status(): string {
-    return `publications: ${this.#served.size}`
+    return this.#host ? 'the public host is open' : 'the public host is closed'
   }
 
-  restMs(): number {
-    return listRestMs
-  }
-
+  /** Opens the public host, and starts its announcer. */
   async step(signal: AbortSignal): Promise<StepResult> {
-    if (!this.#isServing) {
-      const isAllReleased = await this.#release(signal)
-      return isAllReleased ? untilWoken : whileActive(relistMs)
-    }
-
     this.#host ??= await this.#openHost()
     this.followScope()
-    await this.#list(signal)
-    await this.#host.startAnnouncing((cid) => this.#isServed(cid), signal)
-    await this.#release(signal)
 
-    return whileActive(relistMs)
+    await this.ready(signal)
+    await this.#host.startAnnouncing((cid) => this.#table.isPublished(copyIdOf(cid)), signal)
+    await this.#announceKept(this.#host, signal)
+    return untilWoken
+  }
+
+  /** Resolves when `isShown` can be relied on, or this server has closed. */
+  async ready(signal: AbortSignal): Promise<void> {
+    if (this.#follower && !this.#hasListed) await abortable(this.#listed.promise, signal)
+  }
+
+  /** Whether a block is part of a publication that this member serves. */
+  isShown(cid: CID): boolean {
+    if (!this.#hasListed || this.#closed.signal.aborted) return false
+    return this.#index.copiesWith(cid).some((id) => this.#table.isPublished(id))
+  }
+
+  /** The records of these CIDs have just been written. A copy that has failed is also tried again at once. */
+  readAgain(cids: readonly CID[]): void {
+    this.#follower?.readAgain(cids)
+    for (const id of cids.map(copyIdOf)) if (this.#table.get(id)?.obstacle) this.#table.recheck(id)
   }
 
   report(cids: readonly CID[]): Report {
-    if (!this.#isServing) return { kind: 'off' }
+    if (!this.#follower) return { kind: 'off' }
     if (!this.#host) return this.#failure ? { kind: 'failing', why: this.#failure } : { kind: 'starting' }
+    if (!this.#hasListed) return { kind: 'starting' }
 
     return {
       kind: 'listening',
       addresses: this.#host.network.addresses().slice(0, addressesMax),
       hasDht: this.#host.dht.size() > 0,
       isUnreachable: this.#host.reach().kind === 'unreachable',
-      copies: cids.map((cid) => this.#served.get(publicationKey(cid))?.copy.state ?? { kind: 'unknown' }),
+      copies: cids.map((cid) => this.#copyStateOf(cid)),
       records: cids.map((cid) => this.#recordStateOf(cid)),
     }
   }
@@ -141,156 +141,59 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
     this.#urgent.set(key, providing)
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    this.#closed.abort(new Error('the public host closes'))
+    this.#listed.resolve()
+    return this.#scope.close()
+  }
+
+  #copyStateOf(cid: CID): CopyState {
+    const row = this.#table.get(copyIdOf(cid))
+    if (!row?.isPublished) return { kind: 'unknown' }
+    if (row.obstacle) return { kind: 'failing', why: row.obstacle.why }
+    return { kind: row.isQueued ? 'fetching' : 'serving' }
+  }
+
   #recordStateOf(cid: CID): RecordState {
     const host = this.#host
-    if (!host?.isShown(cid)) return 'absent'
+    if (!host || !this.isShown(cid)) return 'absent'
     if (!host.announcer.isAnnounced(cid)) return 'waiting'
     return host.announcer.renews(cid) ? 'renewed' : 'once'
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#scope.close()
-  }
-
   async #openHost(): Promise<PublicHost> {
+    const { config, online } = this.#deps
+    const isShown = (cid: CID): boolean => this.isShown(cid)
+
     try {
-      return await openPublicHost(this.#deps, this.#deps.config(), this.#deps.online.components.exchange.throttles)
+      return await openPublicHost({ ...this.#deps, isShown }, config(), online.components.exchange.throttles)
     } catch (error) {
       this.#failure = `public.listen: ${sentenceOf(error)}`
       throw error
     }
   }
 
-  async #list(signal: AbortSignal): Promise<void> {
-    // A publication that arrives during the listing may be missing from it, so note the earlier ones now.
-    const earlierCids = [...this.#keptRoots(), ...Array.from(this.#served.values(), ({ copy }) => copy.cid)]
-    const listing = await listRecords(this.#deps.online.components.records, { signal })
+  /** The announcer lacks the copies that were completed while it was closed, and all of them if the host has moved. */
+  async #announceKept({ announcer }: PublicHost, signal: AbortSignal): Promise<void> {
+    const announce = async (id: string): Promise<void> => {
+      const row = this.#table.get(id)
+      if (row?.isPublished && this.#copies.isKept(id)) await announcer.announce(rootOf(row), { signal })
+    }
 
-    const found = acceptPartial(listing)
-    for (const record of found) this.#apply(record)
-
-    const listedKeys = new Set(found.map(({ key }) => key))
-    for (const cid of earlierCids) {
-      const key = publicationKey(cid)
-      if (listedKeys.has(key)) continue
-
-      const isListingComplete = !(listing instanceof Inconclusive)
-      if (isListingComplete) {
-        this.#end(key)
-        continue
-      }
-
-      // Too few members answered. Content that was public before a restart stays public until its record is seen.
-      const isRecordKnown = this.#latestRecords.get(key) !== undefined
-      if (!isRecordKnown) this.#serve(cid)
+    for (const ids of chunksOf(this.#table.ids(), rootsPerSlice)) {
+      await Promise.all(ids.map(announce))
+      await sleep(this.#deps.clock, 1, signal)
     }
   }
 
-  #apply(found: Found): void {
-    const latest = laterRecord(this.#latestRecords.get(found.key), found)
-    this.#latestRecords.set(found.key, latest)
-
-    const publication = publicationOf(latest, this.#deps.online.components.ledger)
-    if (publication) this.#serve(publication.cid)
-    else this.#end(found.key)
-  }
-
-  #serve(cid: CID): void {
-    const key = publicationKey(cid)
-    if (!this.#host || this.#served.has(key)) return
-
-    const { home, store, online, clock, log } = this.#deps
-    const deps = { home, store, components: online.components, host: this.#host, fetches: this.#fetches }
-    const copy = new ServedCopy(deps, cid)
-    const loop = new WorkerLoop({ worker: copy, clock, log })
-
-    this.#served.set(key, { copy, loop })
-    loop.start()
-  }
-
-  #end(key: string): void {
-    const served = this.#served.get(key)
-    if (!served) return
-
-    void served.loop.stop()
-    served.copy.hide()
-
-    this.#served.delete(key)
-    this.#hidden.push(served)
-    this.wake()
-  }
-
-  /** Withdraws and releases the copies that are not served. False if one has to stay for now. */
-  async #release(signal: AbortSignal): Promise<boolean> {
-    await this.#withdrawHidden()
-    await this.#renameUnservedRoots()
-    return await this.#releaseEndedRoots(signal)
-  }
-
-  #isServed(cid: CID): boolean {
-    return this.#served.has(publicationKey(cid))
-  }
-
-  /** Withdraws the hidden copies from the DHT, except those that have been published again meanwhile. */
-  async #withdrawHidden(): Promise<void> {
-    // A copy leaves the list only once it is withdrawn, so that the next step repeats a failed attempt.
-    for (const { copy, loop } of [...this.#hidden]) {
-      await loop.stop()
-      if (!this.#isServed(copy.cid)) await this.#host?.announcer.withdraw(copy.cid)
-      this.#hidden.shift()
-    }
-  }
-
-  /** Marks the roots of copies that are not served as ended, so that a restart cannot take them for published ones. */
-  async #renameUnservedRoots(): Promise<void> {
-    const { store } = this.#deps
-
-    for (const cid of this.#keptRoots()) {
-      if (this.#isServed(cid)) continue
-
-      await store.pins.keep(endedPrefix + cid.toV1(), cid, { drops: rootPrefix + cid.toV1() })
-      // If the content was published again during the renaming, its new copy must restore the root.
-      this.#served.get(publicationKey(cid))?.copy.wake()
-    }
-  }
-
-  /** Returns whether all ended roots are released. */
-  async #releaseEndedRoots(signal: AbortSignal): Promise<boolean> {
-    const { store, online } = this.#deps
-
-    for (const name of store.pins.names(endedPrefix)) {
-      if (await this.#isLastCopy(store.pins.kept(name)!, signal)) continue
-
-      await store.pins.release([name], { kind: 'cache' })
-      online.collectSoon()
-    }
-
-    return store.pins.names(endedPrefix).length === 0
-  }
-
-  /** True while the content is pinned and no holder has it. Repair then needs this copy. */
-  async #isLastCopy(cid: CID, signal: AbortSignal): Promise<boolean> {
-    const { pins, ledger, members } = this.#deps.online.components
-    if (ledger.roleOf(members.self) === 'storage') return false
-
-    return (await pins.status(cid, { signal }))?.held === 0
-  }
-
-  #keptRoots(): CID[] {
-    const { pins } = this.#deps.store
-
-    return pins.names(rootPrefix).flatMap((name) => pins.kept(name) ?? [])
-  }
-
-  #checkCopies(): void {
-    for (const { copy } of this.#served.values()) copy.wake()
+  /** Checks the copies that have a lost block, or all if it is not known which blocks are lost. */
+  #recheck(lost: CID | undefined): void {
+    for (const id of lost ? this.#index.copiesWith(lost) : this.#table.ids()) this.#table.recheck(id)
   }
 
   async #close(): Promise<void> {
-    for (const key of this.#served.keys()) this.#end(key)
-
-    this.#closed.abort(new Error('the public host closes'))
-    await Promise.all([...this.#urgent.values(), ...this.#hidden.map(({ loop }) => loop.stop())])
+    await Promise.all(this.#urgent.values())
     await this.#host?.[Symbol.asyncDispose]()
+    await this.#table.flush().catch(logged(this.#deps.log, 'save the state of published content'))
   }
 }
