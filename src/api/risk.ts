@@ -19,6 +19,7 @@ const finding = object({
     [
       ...['files', 'versions', 'changes', 'unscanned', 'paused', 'unshareable', 'localChanges', 'staged'],
       ...['pins', 'names', 'records', 'encrypted', 'soleReader', 'soleAdmin', 'unchecked', 'remote', 'blockstore'],
+      'ipnsKeys',
     ] as const,
     'docs/reference/risk.md describes each',
   ),

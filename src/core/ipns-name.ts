@@ -20,6 +20,9 @@ const keyPrefix = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20)
 /** A SHA-256 multihash, of a key that is too long for a name. */
 const hashPrefix = Uint8Array.of(0x12, 0x20)
 
+/** The records of IPNS keys. Below `release/`, members of every release accept only the writes of admins. */
+export const ipnsKeyPrefix = 'release/ipns/'
+
 /** A parsed `/ipns/NAME/a/b`. */
 export interface IpnsRef {
   peer: PeerId

@@ -142,6 +142,10 @@ function describe(finding: RiskFinding, isZone: boolean): Description {
       what: soleAdminText(finding, isZone),
       advice: `make another machine of your own an admin with '${commands.role('MACHINE', 'admin')}'`,
     },
+    ipnsKeys: {
+      what: `${counted(count, 'IPNS key')} that no admin ${isZone ? 'outside that zone' : 'on another machine'} is known to have`,
+      advice: `make another machine an admin with '${commands.role('MACHINE', 'admin')}', or keep the output of '${commands.ipnsExport('NAME')}' elsewhere`,
+    },
     unchecked: { what: 'not everything could be checked' },
     remote: describeRemote(finding, isZone),
   }

@@ -41,6 +41,10 @@ export function describeFinding(finding, isZone = false) {
     records: { title: 'The list of where your data is stored may be lost', ...addRemedy(isZone) },
     soleReader: soleReader(finding, isZone),
     soleAdmin: soleAdmin(severity, isZone),
+    ipnsKeys: {
+      title: 'The keys of IPNS names may be lost',
+      advice: 'Make another machine of your own an admin, or export the keys and keep them elsewhere.',
+    },
     unchecked: { title: 'Not everything could be checked' },
     remote: remote(finding, isZone),
   }

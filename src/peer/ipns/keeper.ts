@@ -7,6 +7,7 @@ import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import type { Found } from '../../content/records/types.ts'
 import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
+import { ipnsKeyPrefix } from '../../core/ipns-name.ts'
 import { type IpnsRecord, verifyIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Signer } from '../../core/ports.ts'
@@ -14,7 +15,7 @@ import { hasRecords } from '../node/membership.ts'
 import type { NameAnnouncer } from './announcer.ts'
 import type { KeyStore } from './key-store.ts'
 import { ipnsTimes } from './limits.ts'
-import { ipnsKeyPrefix, readersOf, renewalDueMs, type StoredKey } from './record.ts'
+import { readersOf, renewalDueMs, type StoredKey } from './record.ts'
 
 interface KeeperDeps {
   store: KeyStore
@@ -115,6 +116,16 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
     if (key) await this.#adopt(key, options)
     else if (read instanceof Inconclusive) this.#listAfter(ipnsTimes.retryMs)
     else this.#forget(name)
+  }
+
+  /** Does at once what is due on this machine, without waiting for its turn. */
+  async updateAll(options: Abortable): Promise<void> {
+    const { store } = this.#deps
+    if (!hasRecords(store.components) || !store.isAdmin(store.components.members.self)) return
+
+    for (const key of acceptPartial(await store.list(options))) {
+      if (this.#outdatedInMs(key) <= 0) await this.#update(key.name, options)
+    }
   }
 
   /** The key's IPNS record, if it is valid and may be public. */

@@ -1,36 +1,21 @@
 // Reads and writes the records of IPNS keys (record.ts). It decides for which machines a key is encrypted, and whether
 // its value may be public. An open peer is the only admin of a cluster of one.
-import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { publicationKey } from '../../content/pins/pin.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import type { Found } from '../../content/records/types.ts'
-import {
-  acceptPartial,
-  type Concluded,
-  joinReads,
-  mapRead,
-  pagesBelow,
-  requireConclusive,
-} from '../../core/inconclusive.ts'
+import { acceptPartial, type Concluded, joinReads, mapRead, pagesBelow } from '../../core/inconclusive.ts'
 import type { IpnsKey } from '../../core/ipns-key.ts'
-import { parseIpnsName } from '../../core/ipns-name.ts'
+import { ipnsKeyPrefix, parseIpnsName } from '../../core/ipns-name.ts'
 import { makeIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { equalRights } from '../../core/rights.ts'
 import type { Components } from '../node/assemble.ts'
 import { publicationOf } from '../publishing/record.ts'
 import { ipnsLimits, ipnsTimes } from './limits.ts'
-import {
-  encodeKey,
-  ipnsKeyPrefix,
-  type KeyState,
-  readersOf,
-  type SignedValue,
-  type StoredKey,
-  storedKeyOf,
-} from './record.ts'
+import { encodeKey, type KeyState, readersOf, type SignedValue, type StoredKey, storedKeyOf } from './record.ts'
 import { openKey, sealKey } from './sealing.ts'
 
 export interface ListedKey extends StoredKey {
@@ -39,6 +24,27 @@ export interface ListedKey extends StoredKey {
 }
 
 export type ValueTerms = Omit<SignedValue, 'validUntilMs' | 'record'>
+
+export type KeyRecords = Pick<Components, 'isAlone' | 'ledger' | 'records'>
+
+function keyIn({ isAlone, ledger }: KeyRecords, found: Found): StoredKey | undefined {
+  return storedKeyOf(found, isAlone ? equalRights : ledger)
+}
+
+export async function listKeys(components: KeyRecords, { signal }: Abortable): Promise<Concluded<ListedKey[]>> {
+  const pages = pagesBelow(components.records, ipnsKeyPrefix, { signal, withCopies: true })
+
+  const keysByPage = await Array.fromAsync(pages, (page) =>
+    mapRead(page, ({ entries, copies }) =>
+      entries.flatMap((found) => {
+        const key = keyIn(components, found)
+        const holders = copies?.get(found.key)?.map(({ peer }) => peer) ?? []
+        return key ? [{ ...key, holders }] : []
+      }),
+    ),
+  )
+  return joinReads(keysByPage)
+}
 
 export class KeyStore {
   readonly components: Components
@@ -52,36 +58,15 @@ export class KeyStore {
   }
 
   keyIn(found: Found): StoredKey | undefined {
-    const { isAlone, ledger } = this.components
-    return storedKeyOf(found, isAlone ? { wasAdmin: () => true } : ledger)
+    return keyIn(this.components, found)
   }
 
   read(name: PeerId, { signal }: Abortable): Promise<Concluded<Found>> {
     return this.components.records.get(ipnsKeyPrefix + name, { signal })
   }
 
-  async list({ signal }: Abortable): Promise<Concluded<ListedKey[]>> {
-    const pages = pagesBelow(this.components.records, ipnsKeyPrefix, { signal, withCopies: true })
-
-    const keysByPage = await Array.fromAsync(pages, (page) =>
-      mapRead(page, ({ entries, copies }) =>
-        entries.flatMap((found) => {
-          const key = this.keyIn(found)
-          const holders = copies?.get(found.key)?.map(({ peer }) => peer) ?? []
-          return key ? [{ ...key, holders }] : []
-        }),
-      ),
-    )
-    return joinReads(keysByPage)
-  }
-
-  /** The label of a key whose value begins with this CID. Throws QUORUM_UNAVAILABLE if there may be one. */
-  async pointingAt(cid: CID, options: Abortable): Promise<string | undefined> {
-    const listing = await this.list(options)
-    const key = acceptPartial(listing).find(({ signed }) => signed && targetOf(signed.value)?.equals(cid.toV1()))
-    if (!key) requireConclusive(listing)
-
-    return key?.label
+  list(options: Abortable): Promise<Concluded<ListedKey[]>> {
+    return listKeys(this.components, options)
   }
 
   /** Undefined unless the key is encrypted for this machine. */

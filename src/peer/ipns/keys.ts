@@ -11,7 +11,7 @@ import type { Found } from '../../content/records/types.ts'
 import { isPrivateBlock } from '../../core/block.ts'
 import { acceptPartial, itemsOf, mapRead, requireConclusive } from '../../core/inconclusive.ts'
 import { generateIpnsKey, type IpnsKey, type IpnsKeyKind, ipnsKeyBytesMax, parseIpnsKey } from '../../core/ipns-key.ts'
-import { formatIpnsName } from '../../core/ipns-name.ts'
+import { formatIpnsName, ipnsKeyPrefix } from '../../core/ipns-name.ts'
 import { verifyIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { requireRight } from '../../core/rights.ts'
@@ -26,7 +26,7 @@ import { findKey, labelOf, requireFreeLabel, requireValue } from './arguments.ts
 import { KeyStore, type ListedKey } from './key-store.ts'
 import { ipnsLimits, ipnsTimes } from './limits.ts'
 import type { PublicNames } from './public-names.ts'
-import { ipnsKeyPrefix, type KeyState, nextSequence, readersOf, type StoredKey } from './record.ts'
+import { type KeyState, nextSequence, readersOf, type StoredKey } from './record.ts'
 
 interface IpnsKeysDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
   operations: Operations

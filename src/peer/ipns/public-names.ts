@@ -66,6 +66,11 @@ export class PublicNames {
     return await this.#announcer.put(name, options)
   }
 
+  /** Encrypts the keys for the admins that lack them, so that this machine may go at once. */
+  async shareKeys(options: Abortable): Promise<void> {
+    await this.#keeper?.updateAll(options)
+  }
+
   /** The highest sequence number of a name in the open network, if this machine can look it up in time. */
   async publicSequenceOf(name: PeerId, options: Abortable): Promise<bigint | undefined> {
     const { clock, log, needOnline } = this.#deps

@@ -3,13 +3,14 @@ import type { Peer } from '../../api/operations.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
 import type { Config } from '../home/config.ts'
+import type { IpnsKeys } from '../ipns/keys.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { PinningDeps } from '../operations/pins.ts'
 import type { Reading } from '../operations/reading.ts'
 import type { Publishing } from '../publishing/publishing.ts'
 
-export interface RpcPeer extends Pick<Peer, 'names' | 'gc' | 'connect' | 'pinList'> {
+export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'gc' | 'connect' | 'pinList'> {
   readonly settings: Config
   readonly reading: Reading
   readonly routing: RoutingIndex
@@ -21,6 +22,7 @@ export interface RpcDeps
   extends Pick<OnlineDeps, 'home' | 'store' | 'readable' | 'environment' | 'linksOf' | 'clock' | 'random' | 'log'> {
   peer: RpcPeer
   operations: Operations
+  ipnsKeys: Pick<IpnsKeys, 'create' | 'rename'>
   publishing: Pick<Publishing, 'publishSupplied' | 'isPublished' | 'unpublish'>
   /** Throws NO_PEER. */
   needOnline: () => Online

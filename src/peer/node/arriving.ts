@@ -1,11 +1,14 @@
 // Handles the content that a machine brings into another cluster: lists it for `join`, and withdraws its folders so
 // that they do not merge with the cluster's. Both read the store directly, so that they work without a running peer.
+import * as commands from '../../advice/commands.ts'
 import type { Visible } from '../../api/cluster.ts'
 import { publicationPrefix } from '../../content/pins/pin.ts'
 import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
 import type { Store } from '../../content/store/open.ts'
+import { ipnsKeyPrefix } from '../../core/ipns-name.ts'
 import { locallyDefined, withdrawFolders, withdrawnFolders } from '../../folders/registry/withdrawn.ts'
 import type { Change } from '../home/change.ts'
+import { NodeError } from '../home/errors.ts'
 import { clusterTables } from '../home/tables.ts'
 
 type Tables = Pick<Store, 'table'>
@@ -19,7 +22,7 @@ const dueRow = 'due'
  */
 export const arrivalDue: Change['tables'] = { [arrivalTable]: [[dueRow, 'AQ==']] }
 
-/** Withdraws folder definitions and publications after a join. Call it before the records are opened. */
+/** Withdraws folder definitions, publications and IPNS keys after a join. Call it before the records are opened. */
 export async function prepareArrival(store: Tables): Promise<void> {
   if (!store.table(arrivalTable).get(dueRow)) return
 
@@ -27,9 +30,21 @@ export async function prepareArrival(store: Tables): Promise<void> {
   await withdrawFolders({ records, folders: store.table('folders') })
 
   // The new cluster's admins decide what it publishes, and its members would refuse the records of anybody else.
-  for (const { key } of localRecords(records, publicationPrefix)) await deleteLocalRecords(records, key)
+  for (const prefix of [publicationPrefix, ipnsKeyPrefix]) {
+    for (const { key } of localRecords(records, prefix)) await deleteLocalRecords(records, key)
+  }
 
   await store.table(arrivalTable).write([{ delete: dueRow }])
+}
+
+/** Throws REQUEST_INVALID if `prepareArrival` would delete an IPNS key. */
+export function requireNoIpnsKeys(store: Tables): void {
+  const keys = localRecords(store.table(clusterTables.records), ipnsKeyPrefix)
+  const hasKeys = keys.some(({ siblings }) => siblings.length > 0 && siblings.every(({ value }) => value))
+  if (!hasKeys) return
+
+  const advice = `save each with '${commands.ipnsExport('NAME')}', remove it with '${commands.ipnsRm('NAME')}', and import it on an admin after joining`
+  throw new NodeError('REQUEST_INVALID', `this machine has IPNS keys, which cannot move to another cluster: ${advice}`)
 }
 
 export function visibleAfterJoin(store: Tables): Visible {

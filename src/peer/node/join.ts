@@ -27,7 +27,7 @@ import { type Home, secretText } from '../home/home.ts'
 import { clusterTables } from '../home/tables.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
 import { issuerOf, type Redeemed, redeem, refused } from './access/redeem.ts'
-import { arrivalDue } from './arriving.ts'
+import { arrivalDue, requireNoIpnsKeys } from './arriving.ts'
 import { departed, notDeparted } from './departure.ts'
 import { expectedByInvite, expectedRow } from './expected-members.ts'
 import { withFormerRights } from './former-rights.ts'
@@ -159,7 +159,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
     return own !== undefined && knowsAny(deps, addresses)
   }
   const isSame = (await hasSecret(deps.home, key.bytes)) || isFromKnownMember()
-  if (!isSame) await requireNoPrivateFolders(own, options)
+  if (!isSame) await requireNothingLeftBehind(deps, { own, online }, options)
 
   const plan = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') plan.change.files['identity.key'] = null
@@ -193,7 +193,7 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   const own = await ownLedger(deps, online)
   const ledger = own?.ledger
   const components = online?.components
-  const requireNoLoss = await lossCheckOf(deps, own, options)
+  const requireNoLoss = await lossCheckOf(deps, { own, online }, options)
 
   // Guess the effects from the ticket. A machine keeps its role if it stays in its cluster under the same identity.
   // Without a ledger, the cluster has no roles yet, and the machine does not need one.
@@ -224,16 +224,30 @@ function ownTicketError(): NetError {
   return new NetError('INVITE_INVALID', `this machine issued the invite; run '${commands.join()}' on the other machine`)
 }
 
-/** Returns a check that throws if a join with the given effects would lose content of this machine. */
-async function lossCheckOf(
-  { home, store }: JoinDeps,
-  own: OwnLedger | undefined,
+interface PresentCluster {
+  own: OwnLedger | undefined
+  online: Running
+}
+
+/** Throws if this machine has something that it cannot take into another cluster. */
+async function requireNothingLeftBehind(
+  deps: JoinDeps,
+  { own, online }: PresentCluster,
   options: Abortable,
-): Promise<LossCheck> {
+): Promise<void> {
+  await requireNoPrivateFolders(own, options)
+
+  // The cluster that has forgotten this machine still has the keys.
+  if (online?.components.members.standing !== 'forgotten') requireNoIpnsKeys(deps.store)
+}
+
+/** Returns a check that throws if a join with the given effects would lose content of this machine. */
+async function lossCheckOf(deps: JoinDeps, present: PresentCluster, options: Abortable): Promise<LossCheck> {
+  const { home, store } = deps
   const isStorage = (await secretsIn(home))?.current.kind === 'storage'
 
   return async ({ isSame, becomesStorage }) => {
-    if (!isSame) await requireNoPrivateFolders(own, options)
+    if (!isSame) await requireNothingLeftBehind(deps, present, options)
     if (becomesStorage && !isStorage) requireNoReadableContent(store)
   }
 }

@@ -117,7 +117,7 @@ function publicParts(parts: PeerParts) {
   }
 }
 
-function rpcOf(peer: LocalPeer, { ports, state, operations, publishing }: PeerParts): Rpc {
+function rpcOf(peer: LocalPeer, { ports, state, operations, publishing, ipnsKeys }: PeerParts): Rpc {
   const { home, store, readable, environment, linksOf, clock, random, log } = ports
   const { needOnline, pinning } = state
 
@@ -130,6 +130,7 @@ function rpcOf(peer: LocalPeer, { ports, state, operations, publishing }: PeerPa
     peer,
     operations,
     publishing,
+    ipnsKeys,
     needOnline,
     pinning,
     clock,

@@ -17,6 +17,7 @@ import { type Announcer, openAnnouncer } from '../../network/routing/announcer.t
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import { clearTable } from '../home/change.ts'
 import type { Config } from '../home/config.ts'
+import type { PublicNames } from '../ipns/public-names.ts'
 import { hostOptions, readOrMake } from '../node/environment.ts'
 import type { OnlineDeps } from '../node/online.ts'
 
@@ -31,6 +32,7 @@ export interface PublicHost extends AsyncDisposable, Pick<Host, 'network' | 'dht
 
 interface PublicHostDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log'> {
   isShown(cid: CID): boolean
+  publicNames: Pick<PublicNames, 'announceIn'>
 }
 
 /** Throws as `openHost` does. */
@@ -71,6 +73,8 @@ export async function openPublicHost(deps: PublicHostDeps, config: Config, throt
     runWorkers(announcing, { clock, log }, announcer.workers)
     isAnnouncing = true
   }
+
+  scope.defer(deps.publicNames.announceIn(dht))
 
   const closing = scope.move()
   return {

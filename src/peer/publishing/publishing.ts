@@ -22,6 +22,8 @@ import { timeOf } from '../../core/units.ts'
 import { RoutingError } from '../../network/routing/errors.ts'
 import { provideTimes } from '../../network/routing/provide-limits.ts'
 import { NodeError } from '../home/errors.ts'
+import type { PublicNames } from '../ipns/public-names.ts'
+import { requireNoKeyAt } from '../ipns/targets.ts'
 import { requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
@@ -57,6 +59,7 @@ interface PublishingDeps
     Omit<PublicPinDeps, 'store'> {
   operations: Operations
   lifecycle: OnlineLifecycle
+  publicNames: Pick<PublicNames, 'announceIn'>
 }
 
 export class Publishing {
@@ -137,6 +140,7 @@ export class Publishing {
         throw new NodeError('REF_NOT_FOUND', `${cid} is not published; ${advice}`)
       }
 
+      await requireNoKeyAt(this.#deps.needOnline().components, cid, { signal })
       const silent = await records.withdraw(key, context, { signal })
       const answers = await this.#settle(cid, ['serving', 'fetching'], signal, silent)
       return { cid: cid.toString(), ...unconfirmedOf(answers) }

@@ -11,6 +11,7 @@ import { Scope } from '../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { Config } from '../home/config.ts'
+import type { PublicNames } from '../ipns/public-names.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { PublicBlockIndex } from './block-index.ts'
 import { CopyTable, copyIdOf, rootOf } from './copy-table.ts'
@@ -28,6 +29,7 @@ const rootsPerSlice = 256
 interface ServerDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log' | 'activity'> {
   online: Online
   config: () => Config
+  publicNames: Pick<PublicNames, 'announceIn'>
 }
 
 export class PublicServer implements Worker, AsyncDisposable {

@@ -46,7 +46,7 @@ export function adminRisk({ members, ledger }: Components, check: Check): RiskFi
  * Returns a test for whether another member did not answer or is not alive. `silent` alone is not enough: a member that
  * stores no records is never queried, so it never appears there.
  */
-function isAbsent(members: Components['members'], { silent, self }: Check): (peer: PeerId) => boolean {
+export function isAbsent(members: Components['members'], { silent, self }: Check): (peer: PeerId) => boolean {
   return (peer) => peer !== self && (silent.has(peer) || members.member(peer)?.liveness !== 'alive')
 }
 

@@ -29,6 +29,7 @@ import { conclude, RiskTally, repeats, riskFinding } from './decide.ts'
 import type { Check } from './evidence.ts'
 import { type FolderCheck, scanRisk } from './folder-risk.ts'
 import { folderSets } from './folder-sets.ts'
+import { ipnsKeyRisk } from './ipns-risk.ts'
 import { riskLimits } from './limits.ts'
 import { withListed } from './listed.ts'
 import type { Patience } from './patience.ts'
@@ -101,6 +102,7 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   const { verdict, findings } = conclude([
     ...contentFindings,
     ...recordFindings,
+    ...stored.ipnsKeys,
     ...stored.unchecked,
     ...(await remoteRisk(online, { remote, zone, signal })),
     ...(await blockstoreRisk(store, components, check)),
@@ -151,6 +153,7 @@ async function storedRisk(
   const replaced = isStorage ? [] : ((await online.folders?.conversions.replaced(check)) ?? [])
   const names = isStorage ? emptySection : await nameAndFolderRecordRisk(components, lostRecords, check, replaced)
   const pins = isStorage ? emptySection : await pinRisk(components, lostRecords, check)
+  const ipnsKeys = isStorage ? [] : await ipnsKeyRisk(components, check)
   const unchecked = uncheckedRecords(check, copies)
 
   const vault = components.vault()
@@ -158,7 +161,7 @@ async function storedRisk(
   const privateSets = vault ? await folderSets(vault, check) : []
   const folders = await folderRisk(online, new Map([...plainSets, ...privateSets]), check)
 
-  return { names, pins, folders, lostRecords, unchecked }
+  return { names, pins, folders, ipnsKeys, lostRecords, unchecked }
 }
 
 /** The findings that `status` would show. */

@@ -40,7 +40,7 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
   const base: PeerBase = { ports, state, operations, activities: new Activities(clock) }
 
   const content = assembleContent(base)
-  const { reading } = content
+  const { reading, publicNames } = content
 
   const findings = (options: Abortable) => monitor.safety(state.needOnline(), options).then(findingInfos)
   const folders = assembleFolders(base, { reading, findings, onNews: () => monitor.folderChanged() })
@@ -50,7 +50,7 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
   const lifecycle: OnlineLifecycle = assembleLifecycle(base, config, { mounts, keys, served, monitor }, () => overview)
   damagedPins.onChecked = () => monitor.wake()
 
-  const sharing = assembleSharing(base, { reading, lifecycle, uploads })
+  const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads })
 
   const overview: Overview = assembleOverview(base, { mounts, monitor })
   const wait = assembleWait(base, { mounts, findings })

@@ -1,6 +1,7 @@
 // Assembles the components of a peer that share with other people: links, tickets and published content.
 import type { Uploads } from '../../buckets/uploads.ts'
 import { SharingGate } from '../../gate/gate.ts'
+import type { PublicNames } from '../../ipns/public-names.ts'
 import { Links } from '../../links/links.ts'
 import { type LinkReachability, linkReachabilityOf } from '../../links/reachability.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
@@ -19,11 +20,15 @@ export interface SharingParts {
 
 interface SharingDeps {
   reading: Reading
+  publicNames: PublicNames
   lifecycle: OnlineLifecycle
   uploads: Pick<Uploads, 'requireRoom'>
 }
 
-export function assembleSharing(base: PeerBase, { reading, lifecycle, uploads }: SharingDeps): SharingParts {
+export function assembleSharing(
+  base: PeerBase,
+  { reading, publicNames, lifecycle, uploads }: SharingDeps,
+): SharingParts {
   const { ports, state, operations, activities } = base
   const { home, store, readable, environment, linksOf, clock, random, log } = ports
   const { needOnline, needFolders, pinning, collectSoon } = state
@@ -78,6 +83,7 @@ export function assembleSharing(base: PeerBase, { reading, lifecycle, uploads }:
     needOnline,
     pinning,
     gate,
+    publicNames,
     activity: activities.cluster,
     clock,
     random,

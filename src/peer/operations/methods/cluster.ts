@@ -2,6 +2,7 @@
 import type { InviteOptions, Left, MemberInfo, PeerConnection } from '../../../api/cluster.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { logged } from '../../../base/failures.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { giveRole } from '../../node/access/give-role.ts'
 import { learnMachines } from '../../node/catch-up.ts'
@@ -14,7 +15,10 @@ import { leave } from '../leaving.ts'
 import { inviteFriend, previewFriend } from '../setup/friend.ts'
 import { connectionsOf } from '../status.ts'
 
-type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'lifecycle' | 'monitor' | 'mounts' | 'keys' | 'uploads'>
+type Deps = Pick<
+  PeerParts,
+  'ports' | 'state' | 'operations' | 'lifecycle' | 'monitor' | 'mounts' | 'keys' | 'uploads' | 'publicNames'
+>
 type LeaveOptions = NonNullable<Parameters<Peer['leave']>[0]>
 type ForgetOptions = NonNullable<Parameters<Peer['forget']>[1]>
 
@@ -65,9 +69,13 @@ export function clusterMethods(deps: Deps, peer: () => Peer): ClusterMethods {
     joinPreview: ({ line } = {}) => lifecycle.preview(line),
 
     role: (machine, role, options = {}) =>
-      runWithNames(deps, [machine], options, (signal) =>
-        giveRole(needOnline(), { machine, role, copies: config().copies }, { clock: ports.clock, signal }),
-      ),
+      runWithNames(deps, [machine], options, async (signal) => {
+        const asked = { machine, role, copies: config().copies }
+        const changed = await giveRole(needOnline(), asked, { clock: ports.clock, signal })
+
+        await deps.publicNames.shareKeys({ signal }).catch(logged(ports.log, 'give IPNS keys to the admins', signal))
+        return changed
+      }),
     rotate: ({ exclude = [], ...options } = {}) =>
       runWithNames(deps, exclude, options, (signal) => lifecycle.rotate(exclude, { signal })),
 
@@ -118,6 +126,7 @@ function leaveCluster(deps: Deps, options: LeaveOptions): Promise<Left> {
 
   return operations.run(options, async (signal) => {
     mounts.requireNone()
+    await deps.publicNames.shareKeys({ signal })
 
     const leaving = { clock: ports.clock, mounts: () => mounts, lifecycle, keys, uploads }
     return await leave(leaving, { ...options, signal })

@@ -15,6 +15,7 @@ import { parseCid } from '../../../core/cid.ts'
 import { may } from '../../../core/rights.ts'
 import { counted } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
+import { keyPointingAt } from '../../ipns/targets.ts'
 import { hasRecords } from '../../node/membership.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { operationTimes } from '../limits.ts'
@@ -217,6 +218,10 @@ export class PinReplacements extends WakeableWorker {
     const { components } = this.#deps.needOnline()
     const { members, names, ipns } = components
     if (targetOf(ipns.ownValue ?? '')?.equals(cid.toV1())) return `/ipns/${members.self}`
+
+    // In a cluster, the publication that a key's value needs has a pin request of its own.
+    const keyName = components.isAlone ? await keyPointingAt(components, cid, options) : undefined
+    if (keyName) return keyName.name
 
     return hasRecords(components) ? await names.pointingAt(cid, options) : undefined
   }
