@@ -6,6 +6,8 @@ export const rpcLimits = {
   entriesMax: 500_000,
   /** Arguments, blocks or CAR files of one request. */
   argumentsMax: 10_000,
+  /** The size of a list of arguments that is sent as the body. */
+  pipedBytesMax: 2 * 1024 * 1024,
   /** The length of an uploaded entry's path, or of a symbolic link's target. */
   pathBytesMax: 4_096,
   /** Blocks, pins or status lookups that one request processes concurrently. */

@@ -6,16 +6,18 @@ import { exportCar } from '../../content/files/read/car.ts'
 import { Seen, walkDag } from '../../content/files/read/dag.ts'
 import { type ContentType, contentOf, linksIn } from '../../content/files/read/list.ts'
 import { fileOf, readFile } from '../../content/files/read/read.ts'
+import { resolvePlace } from '../../content/files/read/resolve.ts'
 import { tarOf } from '../../content/files/read/tar.ts'
 import { decodePb, type Link } from '../../content/files/unixfs/dag-pb.ts'
 import { decodedAs, linksOf } from '../../content/files/unixfs/links.ts'
+import { encodeNode, transcode } from '../../content/files/unixfs/transcode.ts'
 import { attributesOf, unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { lastName } from '../../core/ref.ts'
 import { rpcLimits } from './limits.ts'
-import { type RpcContext, readAt } from './paths.ts'
+import { type RpcContext, readAt, runAt } from './paths.ts'
 
 export interface Listed {
   name: string
@@ -34,6 +36,17 @@ export function fileSizeAt(context: RpcContext, path: string): Promise<number> {
 
 export function blockAt(context: RpcContext, path: string): Promise<Block> {
   return onlyOf(readAt(context, path, 'cat', (_content, { block }) => [block.lasting()]))
+}
+
+/** The node at a path, or the value inside one, encoded with `codec`. */
+export function nodeAt(context: RpcContext, path: string, codec: number): Promise<Uint8Array> {
+  return runAt(context, path, 'cat', async (content, ref, options) => {
+    const { cid, rest, value } = await resolvePlace(content, ref, options)
+    if (rest.length > 0) return encodeNode(value, codec)
+
+    const { bytes } = (await content.get(cid, options)).lasting()
+    return transcode(bytes, { from: cid.code, to: codec })
+  })
 }
 
 async function onlyOf<T>(results: AsyncIterable<T>): Promise<T> {

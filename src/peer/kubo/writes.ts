@@ -7,16 +7,16 @@ import { addUpload, type UploadEntry, type UploadOptions } from '../../content/f
 import { importCar } from '../../content/files/read/car.ts'
 import { unixfsV0 } from '../../content/files/unixfs/profiles.ts'
 import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
-import { Block, digestOf, inlineBytes, sha256Code } from '../../core/block.ts'
-import type { BlockWriter, Lease } from '../../core/ports.ts'
+import { Block, inlineBytes, sha256Code } from '../../core/block.ts'
+import type { BlockWriter, Lease, LinksOf } from '../../core/ports.ts'
 import { NodeError } from '../home/errors.ts'
 import { notPublic } from '../node/public-pins.ts'
-import { contentOf, rootOf } from '../operations/content.ts'
+import { contentOf } from '../operations/content.ts'
 import { requireUnnamed } from '../operations/names.ts'
 import { pinContent, pinStatus, unpinContent } from '../operations/pins.ts'
 import { refuseOnStorage } from '../operations/role-guard.ts'
 import { rpcLimits } from './limits.ts'
-import { cidAt, type RpcContext, resolveIpfsPath } from './paths.ts'
+import { cidAt, cidOf, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
 
 export type Uploaded = UploadEntry
 export type Added = Parameters<UploadOptions['onAdded']>[0]
@@ -27,10 +27,6 @@ export interface AddSettings extends Omit<UploadOptions, 'profile' | 'entriesMax
   onlyHash: boolean
   pin: boolean
   label: string | undefined
-}
-
-export function isKnownHash(code: number): boolean {
-  return digestOf(code, new Uint8Array(0)) !== undefined
 }
 
 function withWriter<T>(
@@ -72,15 +68,25 @@ function publishes({ caller, deps }: RpcContext): boolean {
   return caller.mayPublish === true && deps.peer.settings.network === 'private'
 }
 
+export interface PutSettings {
+  codec: number
+  hashCode: number
+  version: 0 | 1
+  pin: boolean
+  /** Each block is a valid node, so its links are checked even if it is not pinned. */
+  isNode?: boolean
+}
+
 export function putBlocks(
   context: RpcContext,
   contents: AsyncIterable<Uint8Array>,
-  { codec, hashCode, version, pin }: { codec: number; hashCode: number; version: 0 | 1; pin: boolean },
+  { codec, hashCode, version, pin, isNode }: PutSettings,
 ): Promise<{ cid: CID; sizeBytes: number }[]> {
   return withWriter(context, async (writer, lease, signal) => {
     const stored: { cid: CID; sizeBytes: number }[] = []
     for await (const bytes of contents) {
       const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)
+      if (isNode) checkedLinks(context)(block)
       if (!inlineBytes(block.cid)) await writer.put(block, { signal })
       stored.push({ cid: block.cid, sizeBytes: bytes.byteLength })
       requireWithinLimit(stored.length, 'blocks')
@@ -137,24 +143,27 @@ function requireWithinLimit(count: number, what: string): void {
     throw new NodeError('REQUEST_INVALID', `one request can have at most ${rpcLimits.argumentsMax} ${what}`)
 }
 
+/** Lists the links of a block from the caller, and throws if one leads into a private folder. */
+function checkedLinks({ deps, caller }: RpcContext): LinksOf {
+  return deps.peer.reading.linksFor({ isByKey: caller.keyId !== undefined })
+}
+
 async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Promise<void> {
   const { deps, signal } = context
   // Called only for its check: it throws for the content of a private folder.
   await resolveIpfsPath(context, root.toString())
-  await using content = contentOf({ store: deps.store, online: deps.needOnline() }, { root, lease, signal })
+  const sources = { store: deps.store, online: deps.needOnline(), offline: context.isOffline }
+  await using content = contentOf(sources, { root, lease, signal })
 
-  await content.fetchDag(root, { signal })
+  await content.fetchDag(root, { signal, linksOf: checkedLinks(context) })
   await pinContent(deps.pinning(), root, {}, { signal })
 }
 
-export async function pinPath(context: RpcContext, path: string, label: string | undefined): Promise<CID> {
-  const { deps, signal } = context
-  const resolved = await resolveIpfsPath(context, path)
-
-  return await deps.peer.reading.run(path, 'pin add', { signal, resolved }, async (content, ref, signal) => {
-    const cid = await rootOf(content, ref, signal)
-    await content.fetchDag(cid, { signal })
-    await pinContent(deps.pinning(), cid, { label }, { signal })
+export function pinPath(context: RpcContext, path: string, label: string | undefined): Promise<CID> {
+  return runAt(context, path, 'pin add', async (content, ref, options) => {
+    const cid = await cidOf(content, ref, options)
+    await content.fetchDag(cid, options)
+    await pinContent(context.deps.pinning(), cid, { label }, options)
     return cid
   })
 }

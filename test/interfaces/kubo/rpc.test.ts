@@ -116,7 +116,7 @@ test('a key has only its own rights', async () => {
   const cid = await full.add('from a key')
   assert.equal(await (await reader.post(`cat?arg=${cid}`)).text(), 'from a key')
   const writes =
-    'add block/put block/rm dag/import pin/add pin/rm pin/update name/publish repo/gc swarm/connect routing/provide'
+    'add block/put block/rm dag/put dag/import pin/add pin/rm pin/update name/publish repo/gc swarm/connect routing/provide'
   for (const call of writes.split(' ')) await assert.rejects(reader.rpc(call), { status: 403 }, call)
   assert.equal((await reader.pins('POST', '', { cid })).http, 403)
   await assert.rejects(limited.rpc('version'), { status: 403 })

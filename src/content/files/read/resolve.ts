@@ -50,22 +50,39 @@ export async function resolvePath(reader: BlockReader, ref: Ref, options: Aborta
  * does, except for PATH_TO_VALUE.
  */
 export async function resolveValue(reader: BlockReader, ref: Ref, options: Abortable): Promise<unknown> {
-  let block = await reader.get(ref.root, options)
+  const { cid, rest, value } = await resolvePlace(reader, ref, options)
+  return rest.length > 0 ? value : valueOfBlock(await reader.get(cid, options))
+}
+
+/** Where a path ends: at a block, or at a value inside it. */
+export interface Place {
+  cid: CID
+  /** The path inside the block; empty for the block itself. */
+  rest: string[]
+  /** What `rest` leads to, unless it is empty. */
+  value?: unknown
+}
+
+/** Reads only the blocks in which a name must be looked up. Throws as `resolveValue` does. */
+export async function resolvePlace(reader: BlockReader, ref: Ref, options: Abortable): Promise<Place> {
+  let cid = ref.root
 
   let depth = 0
   while (depth < ref.path.length) {
+    const block = await reader.get(cid, options)
     const parent = formatRef({ root: ref.root, path: ref.path.slice(0, depth) })
+    const rest = ref.path.slice(depth)
     const step =
-      block.cid.code === codecs.dagPb
+      cid.code === codecs.dagPb
         ? await follow(reader, block, ref, depth, options)
-        : descend(valueOfBlock(block), ref.path.slice(depth), parent)
-    if ('value' in step) return step.value
+        : descend(valueOfBlock(block), rest, parent)
+    if ('value' in step) return { cid, rest, value: step.value }
 
-    block = await reader.get(step.cid, options)
+    cid = step.cid
     depth += step.used
   }
 
-  return valueOfBlock(block)
+  return { cid, rest: [] }
 }
 
 /** Follows the path from segment `depth` to the next block. Returns its CID and the number of segments used. */

@@ -79,7 +79,7 @@ export function jsonOfValue(value: unknown): Uint8Array {
   return orInvalid('this value cannot be written as DAG-JSON', () => dagJson.encode(value))
 }
 
-function orInvalid<T>(what: string, work: () => T): T {
+export function orInvalid<T>(what: string, work: () => T): T {
   try {
     return work()
   } catch (cause) {

@@ -1,8 +1,9 @@
 // The commands of Kubo's RPC about the peer itself: its identity, connections, routing, IPNS name and store.
 import { formatIpnsName, parseIpnsName, parseIpnsRef } from '../../../core/ipns-name.ts'
-import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import { keyMultihashOf } from '../../../core/peer-id.ts'
 import { formatRef } from '../../../core/ref.ts'
+import type { RoutedPeer } from '../../../core/routing-index.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { version } from '../../../peer/home/version.ts'
 import { resolveIpfsPath } from '../../../peer/kubo/paths.ts'
@@ -12,6 +13,7 @@ import { type Call, type Command, several } from './command.ts'
 
 /** The version of Kubo that this API imitates and reports. Clients choose encodings by it. */
 const kuboVersion = '0.40.1'
+const foundPeerEventType = 2
 const providerEventType = 4
 const directionCodes = { inbound: 1, outbound: 2 }
 
@@ -19,6 +21,17 @@ const keyList: Command = {
   options: 'l ipns-base',
   one: (call) => ({ Keys: [{ Name: 'self', Id: ownName(call) }] }),
 }
+
+const repoStat: Command = {
+  options: 'size-only|s human|H',
+  one({ deps }) {
+    const { blocks, inlineBytes, fileBytes } = deps.store.stats()
+    const sizes = { RepoSize: inlineBytes + fileBytes, StorageMax: deps.peer.settings.capacity }
+    return { ...sizes, NumObjects: blocks, RepoPath: '', Version: `potluck@${version}` }
+  },
+}
+
+const bitswapStat: Command = { options: 'verbose|v human', one: bitswapStatus }
 
 export const nodeCommands: Record<string, Command> = {
   version: {
@@ -40,6 +53,7 @@ export const nodeCommands: Record<string, Command> = {
       return { Strings: lines }
     },
   },
+  'routing/findpeer': { args: [1, 1], options: 'verbose|v', many: findPeer },
   'routing/findprovs': { args: [1, 1], options: 'num-providers|n verbose|v', many: findProviders },
   'routing/provide': {
     writes: true,
@@ -58,11 +72,6 @@ export const nodeCommands: Record<string, Command> = {
     options: 'key|k lifetime|t ttl resolve allow-offline quieter|Q v1compat ipns-base',
     one: publish,
   },
-  'name/resolve': {
-    args: [0, 1],
-    options: 'recursive|r nocache|n stream|s dht-record-count|dhtrc dht-timeout|dhtt',
-    many: resolveName,
-  },
   'key/list': keyList,
   'key/ls': keyList,
   'repo/gc': {
@@ -76,15 +85,10 @@ export const nodeCommands: Record<string, Command> = {
       yield* []
     },
   },
-  'repo/stat': {
-    options: 'size-only|s human|H',
-    one({ deps }) {
-      const { blocks, inlineBytes, fileBytes } = deps.store.stats()
-      const sizes = { RepoSize: inlineBytes + fileBytes, StorageMax: deps.peer.settings.capacity }
-      return { ...sizes, NumObjects: blocks, RepoPath: '', Version: `potluck@${version}` }
-    },
-  },
-  'bitswap/stat': { options: 'verbose|v human', one: bitswapStatus },
+  'repo/stat': repoStat,
+  'stats/repo': repoStat,
+  'bitswap/stat': bitswapStat,
+  'stats/bitswap': bitswapStat,
 }
 
 function listPeers({ deps, options }: Call): object {
@@ -99,6 +103,17 @@ function listPeers({ deps, options }: Call): object {
   }
 
   return { Peers: peers }
+}
+
+async function* findPeer(call: Call): AsyncGenerator<object> {
+  const { peer, addresses } = await needPeer(call, parseIpnsName(call.args[0]!))
+  yield { Extra: '', ID: '', Responses: [{ ID: peer, Addrs: addresses }], Type: foundPeerEventType }
+}
+
+async function needPeer({ deps, signal }: Call, peer: PeerId): Promise<RoutedPeer> {
+  const found = await deps.peer.routing.peer(peer, { signal })
+  if (!found) throw new NodeError('REF_NOT_FOUND', `peer ${peer} was not found`)
+  return found
 }
 
 async function* findProviders(call: Call): AsyncGenerator<object> {
@@ -122,16 +137,17 @@ function bitswapStatus({ deps }: Call): object {
   return { ...uncounted, Wantlist: [], Peers: peers, DataReceived: bytesReceived, DataSent: bytesSent }
 }
 
-async function id({ deps, args, options, signal }: Call): Promise<object> {
-  options.only('peerid-base', 'b58mh')
+async function id(call: Call): Promise<object> {
+  const { deps, args, options } = call
+  const base = options.only('peerid-base', 'b58mh', 'v0', 'base36', 'k')
   const { self } = deps.needOnline().host.network
   const peer = args[0] === undefined ? self : parseIpnsName(args[0])
 
-  const peerInfo = await deps.peer.routing.peer(peer, { signal })
-  if (!peerInfo) throw new NodeError('REF_NOT_FOUND', `peer ${peer} was not found`)
+  if (peer !== self) options.onlyFlag('offline', false)
+  const peerInfo = await needPeer(call, peer)
 
   return {
-    ID: peer,
+    ID: base === 'base36' || base === 'k' ? formatIpnsName(peer) : peer,
     PublicKey: publicKeyOf(peer),
     Addresses: peerInfo.addresses.map((address) => `${address}/p2p/${peer}`),
     AgentVersion: peer === self ? `potluck/${version}` : '',
@@ -171,24 +187,4 @@ async function publish(call: Call): Promise<object> {
 
   const { value } = await deps.peer.names.publish(ref, { lifetimeMs, ttlMs, signal })
   return { Name: name, Value: value }
-}
-
-async function* resolveName({ deps, args, options, signal }: Call): AsyncGenerator<object> {
-  options.only('dht-record-count', '16')
-  options.only('dht-timeout', '1m0s')
-  const [name = deps.needOnline().host.network.self] = args
-  const isRecursive = options.flag('recursive') ?? true
-
-  // A name may point to another name. Follow the first one always, and further ones only if asked to.
-  let path = name.startsWith('/ipns/') ? name : `/ipns/${name}`
-  for (let hops = 0; hops === 0 || isRecursive; hops++) {
-    const ref = parseIpnsRef(path)
-    if (!ref) break
-    if (hops > limits.ipnsDepthMax) throw new NodeError('REF_NOT_FOUND', 'the name leads through too many other names')
-
-    const { value } = await deps.peer.names.resolve(ref.peer, { signal })
-    path = [value, ...ref.path].join('/')
-  }
-
-  yield { Path: path }
 }

@@ -1,11 +1,17 @@
 // The options of an RPC call, read as Kubo reads them. Unlike Kubo, an option that a command does not know is refused.
+import { bases } from 'multiformats/basics'
+import type { CID } from 'multiformats/cid'
 import { invalid } from '../foreign-call.ts'
 
 /** Options that every command accepts. `headers` is a client option that kubo-rpc-client also puts in the query. */
-const common = 'arg encoding|enc stream-channels timeout api api-auth headers offline repo-dir config-file|c debug|D'
+const common = `arg encoding|enc stream-channels timeout api api-auth headers offline|local|L repo-dir config-file|c debug|D
+  cid-base upgrade-cidv0-in-output`
+
+type Base = (typeof bases)[keyof typeof bases]
 
 export class Options {
   readonly #values = new Map<string, string>()
+  readonly #cidBase: Base | undefined
 
   /** `known` lists a command's options, each as `name` or `name|alias`. */
   constructor(query: URLSearchParams, known: string) {
@@ -19,7 +25,20 @@ export class Options {
     }
 
     this.only('encoding', 'json')
-    this.onlyFlag('offline', false)
+    this.flag('upgrade-cidv0-in-output')
+
+    const baseName = this.text('cid-base')
+    this.#cidBase = baseName ? baseNamed(baseName) : undefined
+    if (baseName && !this.#cidBase) throw invalid('option "cid-base" must be a multibase, such as base32')
+  }
+
+  /** A CID in the base that `cid-base` asks for, or else in that of `example`. A base turns a CIDv0 into a CIDv1. */
+  cidText(cid: CID, example = ''): string {
+    const base = this.#cidBase ?? baseNamed(example.charAt(0))
+    const upgrades = this.flag('upgrade-cidv0-in-output') ?? base !== undefined
+
+    const shown = upgrades ? cid.toV1() : cid
+    return shown.version === 0 || !base ? shown.toString() : base.encode(shown.bytes)
   }
 
   text(name: string): string | undefined {
@@ -64,11 +83,19 @@ export class Options {
     return value
   }
 
-  /** Throws if the flag is given with the value that is not supported. */
-  onlyFlag(name: string, supported: boolean): void {
+  /** Throws if the flag is given with the value that is not supported. `advice` says what to do instead. */
+  onlyFlag(name: string, supported: boolean, advice?: string): void {
     const value = this.flag(name)
-    if (value !== undefined && value !== supported) throw invalid(`option "${name}=${value}" is not supported`)
+    if (value === undefined || value === supported) return
+
+    const why = `option "${name}=${value}" is not supported`
+    throw invalid(advice ? `${why}; ${advice}` : why)
   }
+}
+
+/** By name or prefix. The identity base is left out, because it is not text. */
+function baseNamed(text: string): Base | undefined {
+  return Object.values(bases).find(({ name, prefix }) => name !== 'identity' && (name === text || prefix === text))
 }
 
 /** Parses an optional sign and a hexadecimal (`0x1f`), octal (`0o17` or `017`) or decimal number. */

@@ -1,8 +1,9 @@
 // The pin commands of Kubo's RPC. They operate on the cluster's pins, which are all recursive.
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { pinAt, pinPath, unpin } from '../../../peer/kubo/writes.ts'
 import { type Call, type Command, several } from './command.ts'
+import { insteadOfDirectPins } from './left-out.ts'
 
 export const pinCommands: Record<string, Command> = {
   'pin/add': { writes: true, args: [1, several], options: 'recursive|r name|n progress stream', many: addPins },
@@ -18,19 +19,19 @@ export const pinCommands: Record<string, Command> = {
 }
 
 async function* addPins(call: Call): AsyncGenerator<object> {
-  call.options.onlyFlag('recursive', true)
+  call.options.onlyFlag('recursive', true, insteadOfDirectPins)
 
   const pins: string[] = []
   for (const path of call.args) {
     const cid = await pinPath(call, path, call.options.text('name'))
-    pins.push(cid.toString())
+    pins.push(call.options.cidText(cid))
   }
 
   yield { Pins: pins }
 }
 
 async function removePins(call: Call): Promise<object> {
-  call.options.onlyFlag('recursive', true)
+  call.options.onlyFlag('recursive', true, insteadOfDirectPins)
 
   const pins = []
   for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
@@ -40,7 +41,7 @@ async function removePins(call: Call): Promise<object> {
   const distinct = new Map(pins.map(({ cid }) => [cid.toString(), cid]))
   for (const cid of distinct.values()) await unpin(call, cid)
 
-  return { Pins: pins.map(({ cid }) => cid.toString()) }
+  return { Pins: pins.map(({ cid }) => call.options.cidText(cid)) }
 }
 
 async function updatePin(call: Call): Promise<object> {
@@ -49,7 +50,7 @@ async function updatePin(call: Call): Promise<object> {
   const to = await pinPath(call, call.args[1]!, from.label)
 
   if (unpins && (await areTwoPins(call, from.cid, to))) await unpin(call, from.cid)
-  return { Pins: [from.cid.toString(), to.toString()] }
+  return { Pins: [from.cid, to].map((cid) => call.options.cidText(cid)) }
 }
 
 /** Yields one result per pin with the option `stream`, and otherwise a single result with all pins. */
@@ -64,8 +65,9 @@ async function* listPins(call: Call): AsyncGenerator<object> {
     if (!label.includes(wantedText)) continue
 
     const name = showsNames ? label : ''
-    if (isStream) yield { Cid: `${cid}`, Type: 'recursive', ...(name && { Name: name }) }
-    else keys[`${cid}`] = { Type: 'recursive', Name: name }
+    const text = options.cidText(cid)
+    if (isStream) yield { Cid: text, Type: 'recursive', ...(name && { Name: name }) }
+    else keys[text] = { Type: 'recursive', Name: name }
   }
 
   if (!isStream) yield { Keys: keys }
@@ -74,13 +76,14 @@ async function* listPins(call: Call): AsyncGenerator<object> {
 async function* verifyPins({ deps, options, signal }: Call): AsyncGenerator<object> {
   const isVerbose = options.flag('verbose')
   for await (const { cid, held, why = 'no complete copy is proven' } of deps.peer.pinList({ signal })) {
-    if (held === 0) yield { Cid: cid, Ok: false, BadNodes: [{ Cid: cid, Err: why }] }
-    else if (isVerbose) yield { Cid: cid, Ok: true }
+    const text = options.cidText(CID.parse(cid))
+    if (held === 0) yield { Cid: text, Ok: false, BadNodes: [{ Cid: text, Err: why }] }
+    else if (isVerbose) yield { Cid: text, Ok: true }
   }
 }
 
 /** The pins that the arguments name, or all pins if there are no arguments. No pin has the type `direct`. */
-async function* listedPins(call: Call): AsyncGenerator<{ cid: unknown; label?: string | undefined }> {
+async function* listedPins(call: Call): AsyncGenerator<{ cid: CID; label?: string | undefined }> {
   const isDirect = call.options.only('type', 'all', 'recursive', 'direct') === 'direct'
   for (const path of call.args) {
     if (isDirect) throw new NodeError('NOT_PINNED', `path '${path}' is not pinned`)
@@ -89,8 +92,8 @@ async function* listedPins(call: Call): AsyncGenerator<{ cid: unknown; label?: s
   if (call.args.length > 0 || isDirect) return
 
   for await (const { cid, alsoAs, label } of call.deps.peer.pinList({ signal: call.signal })) {
-    yield { cid, label }
-    if (alsoAs) yield { cid: alsoAs, label }
+    yield { cid: CID.parse(cid), label }
+    if (alsoAs) yield { cid: CID.parse(alsoAs), label }
   }
 }
 

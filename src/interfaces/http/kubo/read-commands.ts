@@ -12,13 +12,16 @@ import {
   type Listed,
   linksAt,
   measureAll,
+  nodeAt,
   tarAt,
 } from '../../../peer/kubo/reads.ts'
 import { invalid } from '../foreign-call.ts'
 import { type Bytes, type Call, type Command, several } from './command.ts'
+import { codecIn } from './formats.ts'
+import type { Options } from './options.ts'
+import { goTypeBits, statCommand } from './stat-command.ts'
 
 const kuboTypeCodes = { node: 0, directory: 1, file: 2, symlink: 4 }
-const goDirectoryBit = 2 ** 31
 const noTime = '0001-01-01T00:00:00Z'
 
 export const readCommands: Record<string, Command> = {
@@ -39,6 +42,7 @@ export const readCommands: Record<string, Command> = {
     },
   },
   ls: { args: [1, several], options: 'resolve-type size stream|s long|l v', many: ls },
+  'files/stat': statCommand,
   'block/get': {
     args: [1, 1],
     async bytes(call) {
@@ -51,6 +55,14 @@ export const readCommands: Record<string, Command> = {
     async one(call) {
       const { cid, bytes } = await blockAt(call, call.args[0]!)
       return { Key: cid.toString(), Size: bytes.byteLength }
+    },
+  },
+  'dag/get': {
+    args: [1, 1],
+    options: 'output-codec',
+    async bytes(call) {
+      const codec = codecIn(call.options, 'output-codec', 'dag-json')
+      return { bytes: [await nodeAt(call, call.args[0]!, codec)] }
     },
   },
   'dag/export': {
@@ -92,8 +104,12 @@ async function* refs(call: Call): AsyncGenerator<object> {
   const isUnique = options.flag('unique') ?? false
 
   for await (const { from, link } of linksAt(call, call.args, { depthMax, isUnique })) {
-    const fields: Record<string, unknown> = { '<src>': from, '<dst>': link.cid, '<linkname>': link.name }
-    yield { Ref: format.replace(/<(src|dst|linkname)>/g, (field) => `${fields[field]}`), Err: '' }
+    const fields: Record<string, string> = {
+      '<src>': options.cidText(from),
+      '<dst>': options.cidText(link.cid),
+      '<linkname>': link.name,
+    }
+    yield { Ref: format.replace(/<(src|dst|linkname)>/g, (field) => fields[field]!), Err: '' }
   }
 }
 
@@ -129,7 +145,7 @@ async function* ls(call: Call): AsyncGenerator<object> {
     const entries: Listed[] = []
     for await (const entry of entriesAt(call, path, readsEntries)) {
       if (isStream) {
-        yield { Objects: [{ Hash: path, Links: [linkOf(entry)] }] }
+        yield { Objects: [{ Hash: path, Links: [linkOf(entry, options)] }] }
         continue
       }
 
@@ -139,23 +155,26 @@ async function* ls(call: Call): AsyncGenerator<object> {
     }
 
     entries.sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)))
-    objects.push({ Hash: path, Links: entries.map(linkOf) })
+    objects.push({ Hash: path, Links: entries.map((entry) => linkOf(entry, options)) })
   }
 
   if (!isStream) yield { Objects: objects }
 }
 
-function linkOf({ name, cid, type = 'node', sizeBytes = 0, target = '', mode = 0, mtimeMs }: Listed): object {
+function linkOf(
+  { name, cid, type = 'node', sizeBytes = 0, target = '', mode = 0, mtimeMs }: Listed,
+  options: Options,
+): object {
   // Go parses only years of four digits, and its zero time is in the year 1. A missing time gives NaN, and so `noTime`.
   const time = new Date(mtimeMs ?? Number.NaN)
   const year = time.getUTCFullYear()
   return {
     Name: name,
-    Hash: cid.toString(),
+    Hash: options.cidText(cid),
     Size: sizeBytes,
     Type: kuboTypeCodes[type],
     Target: target,
-    Mode: mode && type === 'directory' ? goDirectoryBit + mode : mode,
+    Mode: mode && type === 'directory' ? goTypeBits.directory + mode : mode,
     ModTime: year >= 1 && year <= 9_999 ? time.toISOString() : noTime,
   }
 }

@@ -6,17 +6,25 @@ import { linkedController } from '../../../base/abort.ts'
 import { BaseError } from '../../../base/errors.ts'
 import { describeError } from '../../../peer/home/errors.ts'
 import { rpcLimits } from '../../../peer/kubo/limits.ts'
-import { type ForeignCall, invalid, type Protocol, sendJson } from '../foreign-call.ts'
+import { bodyOf, type ForeignCall, invalid, type Protocol, readAll, sendJson } from '../foreign-call.ts'
 import { drained } from '../replies.ts'
 import type { Call, Command } from './command.ts'
+import { alternativeTo } from './left-out.ts'
+import { partsOf } from './multipart.ts'
 import { nodeCommands } from './node-commands.ts'
 import { Options } from './options.ts'
 import { pinCommands } from './pin-commands.ts'
 import { readCommands } from './read-commands.ts'
+import { resolveCommands } from './resolve-commands.ts'
 import { requireRights } from './rights.ts'
 import { writeCommands } from './write-commands.ts'
 
-const commands = new Map(Object.entries({ ...readCommands, ...writeCommands, ...pinCommands, ...nodeCommands }))
+/** Commands that consist of asking other machines, and so cannot run with the option `offline`. */
+const networkCommands = /^(swarm|routing)\/|^name\/publish$/
+
+const commands = new Map(
+  Object.entries({ ...readCommands, ...resolveCommands, ...writeCommands, ...pinCommands, ...nodeCommands }),
+)
 
 /** HTTP statuses by error code. All other errors get 500, as in Kubo. */
 const statuses: Record<string, number> = {
@@ -36,13 +44,17 @@ export const kuboRpc: Protocol = { answer, fail }
 
 async function answer(foreignCall: ForeignCall): Promise<void> {
   const { request, response, query, deps } = foreignCall
-  const command = commands.get(foreignCall.path.replace(/^\/|\/$/g, ''))
-  if (!command) return sendError(response, 404, 'potluck does not implement this command')
+  const name = foreignCall.path.replace(/^\/|\/$/g, '')
+  const command = commands.get(name)
+  if (!command) return refuseCommand(foreignCall, name)
   if (request.method !== 'POST') return sendError(response.setHeader('allow', 'POST'), 405, 'the RPC takes only POST')
   requireRights(foreignCall, command)
 
   const options = new Options(query, command.options ?? '')
-  const args = query.getAll('arg')
+  if (networkCommands.test(name)) options.onlyFlag('offline', false)
+  const isOffline = options.flag('offline')
+
+  const args = await argumentsOf(foreignCall, name, command)
   requireArgumentCount(command, args.length)
 
   const timeoutMs = options.durationMs('timeout')
@@ -57,11 +69,37 @@ async function answer(foreignCall: ForeignCall): Promise<void> {
   }
 
   try {
-    await run(command, { ...foreignCall, args, options, progress, signal: controller.signal })
+    await run(command, { ...foreignCall, args, options, isOffline, progress, signal: controller.signal })
   } finally {
     cancel?.()
     detach()
   }
+}
+
+function refuseCommand({ request, response }: ForeignCall, name: string): void {
+  const why = 'potluck does not implement this command'
+  const alternative = alternativeTo(name)
+
+  // For the status 404, Kubo's clients print their own sentence instead of the message.
+  const status = alternative && isKuboClient(request) ? 400 : 404
+  sendError(response, status, alternative ? `${why}; ${alternative}` : why)
+}
+
+/** `ipfs` sends the arguments that are piped into it as the lines of a file in the body. */
+async function argumentsOf({ request, query }: ForeignCall, name: string, command: Command): Promise<string[]> {
+  const args = query.getAll('arg')
+  const [least = 0] = command.args ?? []
+  const contentType = request.headers['content-type'] ?? ''
+  // The body of `key/import` is a private key.
+  const readsBody = args.length < least && /^multipart\//i.test(contentType) && name !== 'key/import'
+  if (!readsBody) return args
+
+  async function* contents(): AsyncGenerator<Uint8Array> {
+    for await (const { content } of partsOf(contentType, bodyOf(request))) yield* content
+  }
+  const text = await readAll(contents(), rpcLimits.pipedBytesMax, 'the list of arguments')
+  const lines = text.toString().split(/\r?\n/)
+  return [...args, ...lines.filter((line) => line !== '')]
 }
 
 function requireArgumentCount(command: Command, count: number): void {
@@ -123,8 +161,12 @@ function fail(request: IncomingMessage, response: ServerResponse, error: unknown
 }
 
 /** Whether the client checks the error trailer. Other clients would mistake a cleanly ended response for success. */
-function readsTrailers({ headers }: IncomingMessage): boolean {
-  return headers.te === 'trailers' || /^(go-ipfs-cmds|kubo)\//.test(headers['user-agent'] ?? '')
+function readsTrailers(request: IncomingMessage): boolean {
+  return request.headers.te === 'trailers' || isKuboClient(request)
+}
+
+function isKuboClient({ headers }: IncomingMessage): boolean {
+  return /^(go-ipfs-cmds|kubo)\//.test(headers['user-agent'] ?? '')
 }
 
 function sendError(response: ServerResponse, status: number, message: string): void {

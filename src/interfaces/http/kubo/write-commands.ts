@@ -1,6 +1,8 @@
 // The commands of Kubo's RPC that store content. Results are sent only once everything is stored and, if requested,
 // pinned. `options.only` returns an option's value, and throws unless it is one of those listed. It is often called
 // just for that check.
+import { transcode } from '../../../content/files/unixfs/transcode.ts'
+import { valueTooLarge } from '../../../content/files/unixfs/values.ts'
 import { codecs, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import {
@@ -8,34 +10,16 @@ import {
   type AddSettings,
   addEntries,
   importCars,
-  isKnownHash,
   putBlocks,
   type Uploaded,
 } from '../../../peer/kubo/writes.ts'
 import { bodyOf, invalid, readAll } from '../foreign-call.ts'
 import { type Call, type Command, several } from './command.ts'
 import { type AttributeRules, entryOf, permissionsOf } from './entries.ts'
+import { codecIn, codecsByName, digestBytesOf, hashIn } from './formats.ts'
+import { insteadOfFiles } from './left-out.ts'
 import { type Part, partsOf } from './multipart.ts'
 import type { Options } from './options.ts'
-
-const hashes: Record<string, number> = {
-  'sha2-256': sha256Code,
-  'sha2-512': 0x13,
-  'sha3-512': 0x14,
-  'sha3-384': 0x15,
-  'sha3-256': 0x16,
-  'blake2b-256': 0xb220,
-  blake3: 0x1e,
-}
-
-const codecsByName: Record<string, number> = {
-  raw: codecs.raw,
-  'dag-pb': codecs.dagPb,
-  'dag-cbor': codecs.dagCbor,
-  'dag-json': codecs.dagJson,
-  cbor: codecs.cbor,
-  json: codecs.json,
-}
 
 /** Values of the older `format` option that are missing from `codecsByName` or mean another codec there. */
 const formats: Record<string, number> = { v0: codecs.dagPb, protobuf: codecs.dagPb, cbor: codecs.dagCbor }
@@ -44,6 +28,8 @@ const formats: Record<string, number> = { v0: codecs.dagPb, protobuf: codecs.dag
 const chunkBytesMax = limits.blockBytesMax - 256
 /** The most links in a file node. With long hashes, more could exceed the block size limit. */
 const linksMax = 16_384
+/** A node can be larger as JSON than as a block. */
+const nodeInputBytesMax = 2 * limits.blockBytesMax
 const progressBytes = 256 * 1024
 
 /** Options that are accepted and ignored: the client applies them itself, to its input or to what it prints. */
@@ -54,12 +40,13 @@ export const writeCommands: Record<string, Command> = {
   add: {
     writes: true,
     options: `${clientOptions} cid-version raw-leaves chunker|s hash trickle|t inline inline-limit max-file-links max-hamt-fanout
-      wrap-with-directory|w empty-dirs|E only-hash|n pin pin-name mode mtime mtime-nsecs preserve-mode preserve-mtime progress|p
-      silent nocopy fscache fast-provide-root fast-provide-wait`,
+      max-directory-links wrap-with-directory|w empty-dirs|E only-hash|n pin pin-name mode mtime mtime-nsecs preserve-mode preserve-mtime progress|p
+      silent to-files nocopy fscache fast-provide-root fast-provide-wait`,
     many: add,
   },
   'block/put': {
     writes: true,
+    // `version` is a client option of kubo-rpc-client. Kubo ignores it: only `format=v0` gives a CIDv0.
     options: 'cid-codec format|f mhtype mhlen pin allow-big-block version',
     many: putBlock,
   },
@@ -71,6 +58,12 @@ export const writeCommands: Record<string, Command> = {
       throw invalid("potluck does not remove single blocks; remove the pin and run 'repo gc'")
     },
   },
+  'dag/put': {
+    writes: true,
+    // `version` is as for `block/put`.
+    options: 'store-codec input-codec hash pin allow-big-block version',
+    many: putNodes,
+  },
   'dag/import': {
     writes: true,
     options: 'pin-roots stats silent allow-big-block fast-provide-root fast-provide-wait',
@@ -80,11 +73,11 @@ export const writeCommands: Record<string, Command> = {
 
 async function* putBlock(call: Call): AsyncGenerator<object> {
   const { options } = call
-  const hashCode = hashOf(options, 'mhtype')
-  options.only('mhlen', '-1')
+  const hashCode = hashIn(options, 'mhtype')
+  // A shortened digest is refused, because it would make forgery cheap.
+  options.only('mhlen', '-1', `${digestBytesOf(hashCode)}`)
   const codec = codecOf(options)
   const version = options.text('format') === 'v0' ? 0 : 1
-  options.only('version', `${version}`)
   if (version === 0) options.only('mhtype', 'sha2-256')
   const pin = options.flag('pin') ?? false
 
@@ -95,12 +88,28 @@ async function* putBlock(call: Call): AsyncGenerator<object> {
 }
 
 function codecOf(options: Options): number {
-  if (options.text('format') === undefined)
-    return codecsByName[options.only('cid-codec', ...Object.keys(codecsByName))]!
+  if (!options.text('format')) return codecIn(options, 'cid-codec', 'raw')
 
   options.only('cid-codec', 'raw')
   const codecsByFormat = { ...codecsByName, ...formats }
   return codecsByFormat[options.only('format', ...Object.keys(codecsByFormat))]!
+}
+
+async function* putNodes(call: Call): AsyncGenerator<object> {
+  const { options } = call
+  const from = codecIn(options, 'input-codec', 'dag-json')
+  const to = codecIn(options, 'store-codec', 'dag-cbor')
+  const hashCode = hashIn(options, 'hash')
+  const pin = options.flag('pin') ?? false
+
+  const nodes = mapParts(call, async ({ content }) => {
+    const bytes = transcode(await readAll(content, nodeInputBytesMax, 'a node'), { from, to })
+    if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
+    return bytes
+  })
+  const stored = await putBlocks(call, nodes, { codec: to, hashCode, version: 1, pin, isNode: true })
+
+  for (const { cid } of stored) yield { Cid: { '/': cid.toString() } }
 }
 
 async function* importDag(call: Call): AsyncGenerator<object> {
@@ -129,6 +138,8 @@ async function* add(call: Call): AsyncGenerator<object> {
   const { options } = call
   for (const name of ['nocopy', 'fscache', 'fast-provide-wait']) options.onlyFlag(name, false)
 
+  if (options.text('to-files')) throw invalid(`option "to-files" is not supported; ${insteadOfFiles}`)
+
   const rules = attributeRulesOf(options)
   const onlyHash = options.flag('only-hash') ?? false
   const pin = options.flag('pin') ?? true
@@ -139,7 +150,7 @@ async function* add(call: Call): AsyncGenerator<object> {
   const showsProgress = options.flag('progress')
   const results: { Name: string; Hash: string; Size: string }[] = []
   const onAdded = ({ path, cid, tsize }: Added): void => {
-    if (!isSilent) results.push({ Name: path, Hash: cid.toString(), Size: `${tsize}` })
+    if (!isSilent) results.push({ Name: path, Hash: options.cidText(cid), Size: `${tsize}` })
   }
 
   const entries = mapParts(call, async (part) => {
@@ -193,7 +204,7 @@ function attributeRulesOf(options: Options): AttributeRules {
 }
 
 function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: AttributeRules): AddSettings['shape'] {
-  const hashCode = hashOf(options, 'hash')
+  const hashCode = hashIn(options, 'hash')
   const defaultVersion = hashCode === sha256Code ? 0 : 1
   const cidVersion = (options.integer('cid-version', 0, 1) ?? defaultVersion) as 0 | 1
   if (cidVersion === 0 && hashCode !== sha256Code) throw invalid('CIDv0 only supports sha2-256')
@@ -204,8 +215,10 @@ function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: Att
 
   const chunkBytes = chunkBytesOf(options)
 
-  options.only('max-hamt-fanout', '256')
-  const fileLinksMax = options.integer('max-file-links', 2, linksMax)
+  // For these limits, 0 means the default.
+  options.only('max-hamt-fanout', '256', '0')
+  options.only('max-directory-links', '0')
+  const fileLinksMax = options.text('max-file-links') === '0' ? 0 : options.integer('max-file-links', 2, linksMax)
   const isInline = options.flag('inline')
 
   return {
@@ -229,9 +242,4 @@ function chunkBytesOf(options: Options): number | undefined {
   if (chunkBytes < 1 || chunkBytes > chunkBytesMax)
     throw invalid(`option "chunker" supports only size-1 to size-${chunkBytesMax}`)
   return chunkBytes
-}
-
-function hashOf(options: Options, name: string): number {
-  const supported = Object.keys(hashes).filter((hash) => isKnownHash(hashes[hash]!))
-  return hashes[options.only(name, ...supported)]!
 }

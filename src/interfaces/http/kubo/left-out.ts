@@ -1,0 +1,28 @@
+// What to use instead of the commands of Kubo's RPC that potluck leaves out. Pure.
+import * as commands from '../../../advice/commands.ts'
+
+export const insteadOfFiles = `potluck has no mutable file tree: change a directory with '${commands.dirPut()}', or keep files in a folder with '${commands.folderShare()}'`
+export const insteadOfDirectPins =
+  'potluck has no direct pins: pin recursively, which is the same for a block without links'
+
+/** By command, or by the first segments of several commands. */
+const alternatives = new Map(
+  Object.entries({
+    files: insteadOfFiles,
+    'files/ls': `${insteadOfFiles}; list an /ipfs path with 'ls'`,
+    'files/read': `${insteadOfFiles}; read an /ipfs path with 'cat'`,
+    config: `show and change settings with '${commands.config()}'`,
+    bootstrap: `use '${commands.configBootstrap()}'`,
+    pubsub: "use the topics of potluck's library",
+    object: `use 'dag/get', 'dag/put' and 'files/stat', or change a directory with '${commands.dirPut()}'`,
+    dht: "use 'routing/findprovs', 'routing/findpeer' and 'routing/provide'",
+    'pin/remote': `a cluster copies its pins to its members; see '${commands.status()}'`,
+    shutdown: `use '${commands.stop()}'`,
+  }),
+)
+
+/** Undefined if potluck has nothing in the place of this command. */
+export function alternativeTo(command: string): string | undefined {
+  const [group = '', subgroup = ''] = command.split('/')
+  return alternatives.get(`${group}/${subgroup}`) ?? alternatives.get(group)
+}
