@@ -32,7 +32,7 @@ export type { NameInfo, NameReadOptions, NameWriteOptions, PastValue } from './a
 export type { PeerNames } from './api/operations.ts'
 export type { CheckResult, PreviewOptions, Status, StopCheck } from './api/peer.ts'
 export type { Collected, PinInfo, PinOptions, PinsSet, PlaceInfo, PreviewInfo, Verified } from './api/pins.ts'
-export type { Provided, Published } from './api/publishing.ts'
+export type { Provided, Published, PublishOutcome } from './api/publishing.ts'
 export type { SetupOptions, SetupResult } from './api/setup.ts'
 export type { FollowInfo, Sent, Uploaded } from './api/tickets.ts'
 export type { Settled, WaitOptions, WaitReason } from './api/wait.ts'

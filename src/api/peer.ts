@@ -181,6 +181,7 @@ export const peerStatus = object({
   gateway: optional(text('gateway URL for browsers on this machine')),
   s3: optional(text('URL of the S3 listener, if there is one')),
   webdav: optional(text('URL of the WebDAV listener, if there is one')),
+  publicGateway: optional(text('URL of the `public.gateway` listener, if there is one')),
   kuboApi: optional(text('URL of the `api.kubo` listener, if there is one')),
   remoteApi: optional(text('URL of the `api.remote` listener, if there is one')),
 })

@@ -11,10 +11,21 @@ const published = object({
   since: text('ISO 8601'),
   servers: list(text(), 'the peer IDs of the members that serve it now'),
   addresses: list(text(), 'the multiaddrs of those members in the open network, with their public peer IDs'),
+  gateways: optional(list(text(), 'the URLs at which the public gateways of those members listen')),
   contents: optional(contents),
   note: optional(text('why no member serves it, or why others may not find it')),
 })
 export type Published = TypeOf<typeof published>
+
+/** The most REFs in one call of `publishAll`. */
+export const publishedAtOnceMax = 10_000
+
+const publishOutcome = object({
+  ref: text('as given'),
+  published: optional(published),
+  error: optional(object({ code: text(), message: text() }, 'why this REF was not published')),
+})
+export type PublishOutcome = TypeOf<typeof publishOutcome>
 
 const provided = object({
   cid: text(),
@@ -35,6 +46,21 @@ export const publishingOperations = {
       ifCid: optional(text('refuse unless the content has this CID, such as that of a dry run')),
     },
     result: published,
+  }),
+  publishAll: operation({
+    path: 'publish/all',
+    summary: 'Publish many REFs, and give the outcome for each in their order; one that fails does not stop the others',
+    allows: 'manage',
+    positional: positional<[refs: string[]]>({
+      refs: list(text(), `at most ${publishedAtOnceMax} REFs or paths, as for \`publish\``),
+    }),
+    options: {
+      cwd,
+      dryRun: optional(flag('publish nothing, and only return the CIDs and the `contents`')),
+      ifCids: optional(list(text(), 'for each REF, the CID that its content must have')),
+    },
+    gives: 'many',
+    result: publishOutcome,
   }),
   provide: operation({
     path: 'provide',
@@ -61,3 +87,4 @@ export const publishingOperations = {
 }
 
 export type PublishOptions = OptionsOf<typeof publishingOperations.publish>
+export type PublishAllOptions = OptionsOf<typeof publishingOperations.publishAll>

@@ -1,7 +1,7 @@
 // `potluck publish`, `unpublish` and `provide`: manage the content that is served to the open IPFS network.
 import * as commands from '../../advice/commands.ts'
 import { namedPathsMax } from '../../api/contents.ts'
-import type { Published } from '../../api/publishing.ts'
+import type { Published, PublishOutcome } from '../../api/publishing.ts'
 import { counted } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { askLine } from '../ask.ts'
@@ -12,8 +12,8 @@ import { cwdFor, hiddenLines, leftOutLines, sizeLine } from './contents-text.ts'
 export const registerPublish: Register = (parent) => {
   define(parent, {
     name: 'publish',
-    args: '[ref]',
-    summary: 'pin a REF or a path as it is now, and serve it to the open IPFS network; those who fetch it can keep it',
+    args: '[ref...]',
+    summary: 'pin REFs or paths as they are now, and serve them to everybody; those who fetch them can keep them',
     flags: [
       ['--list', 'list the published content, and how many members serve it'],
       ['--yes', 'do not ask in a terminal'],
@@ -22,17 +22,21 @@ export const registerPublish: Register = (parent) => {
       'potluck config public.listen /ip4/0.0.0.0/tcp/4001     on each member that should serve',
       'potluck config public.bootstrap public',
       'potluck publish photos/summer',
+      'potluck publish bafy… bafk… --yes',
       'potluck publish --list',
     ],
-    async action(context, [ref], flags) {
+    async action(context, refs, flags) {
+      const [ref] = refs
       const hasRef = ref !== undefined
       const wantsList = flags.list === true
       if (hasRef === wantsList) throw new NodeError('REQUEST_INVALID', 'give either a REF to publish, or --list')
 
       await using peer = await context.runningPeer()
       const on = { peer, output: context.output, signal: context.signal }
+      const mustAsk = flags.yes !== true && process.stdin.isTTY && process.stderr.isTTY
       if (ref === undefined) await list(on)
-      else await publish(on, ref, { isConfirmed: flags.yes === true })
+      else if (refs.length === 1) await publish(on, ref, { mustAsk })
+      else await publishAll(on, refs, { mustAsk })
     },
   })
 
@@ -67,32 +71,80 @@ export const registerPublish: Register = (parent) => {
   })
 }
 
-async function publish(on: OnPeer, ref: string, { isConfirmed }: { isConfirmed: boolean }): Promise<void> {
+async function publish(on: OnPeer, ref: string, { mustAsk }: { mustAsk: boolean }): Promise<void> {
   const { peer, output, signal } = on
   const options = { ...cwdFor(ref), signal, onProgress: output.progress }
 
-  const mustAsk = !isConfirmed && process.stdin.isTTY && process.stderr.isTTY
   const listed = mustAsk ? await peer.publish(ref, { ...options, dryRun: true }) : undefined
-  if (listed) await confirm(on, ref, listed)
+  if (listed) await confirm(on, [{ ref, published: listed }])
 
   const published = await peer.publish(ref, { ...options, ...(listed && { ifCid: listed.cid }) })
-  const { cid, addresses, note } = published
+  const { cid, note } = published
 
   await output.result(published, line(published), cid)
   if (!listed) sayContents(output, published)
-  for (const address of addresses) output.say(`served at ${address}`)
+  for (const address of placesOf(published)) output.say(`served at ${address}`)
   output.say(
     `it cannot be taken back from those who have fetched it; '${commands.unpublish(cid)}' only stops serving it`,
   )
   if (note) output.say(`warning: ${note}`)
 }
 
-/** Throws CONFIRMATION_NEEDED. */
-async function confirm({ output, signal }: OnPeer, given: string, listed: Published): Promise<void> {
-  output.warn(`'${oneLine(given)}' would be served to everybody`)
-  sayContents(output, listed)
+/** Publishes as many as it can, and then throws ADD_INCOMPLETE if any is left. */
+async function publishAll(on: OnPeer, refs: string[], { mustAsk }: { mustAsk: boolean }): Promise<void> {
+  const { peer, output, signal } = on
+  const cwd = refs.map(cwdFor).find((each) => each.cwd !== undefined)
+  const options = { ...cwd, signal, onProgress: output.progress }
 
-  const answer = await askLine('This cannot be undone. Publish it? [y/N] ', signal)
+  const listed = mustAsk ? await succeeded(output, peer.publishAll(refs, { ...options, dryRun: true })) : undefined
+  if (listed?.length) await confirm(on, listed)
+
+  const ifCids = listed?.map(({ published }) => published.cid)
+  const wanted = listed?.map(({ ref }) => ref) ?? refs
+  const all = await succeeded(output, peer.publishAll(wanted, { ...options, ...(ifCids && { ifCids }) }))
+
+  for (const { ref, published } of all) {
+    await output.result(published, line(published), published.cid)
+    if (listed || !published.contents) continue
+    for (const text of hiddenLines(published.contents, namedPathsMax)) output.warn(`${oneLine(ref)}: ${text}`)
+    for (const text of leftOutLines(published.contents.leftOut)) output.say(`${oneLine(ref)}: ${text}`)
+  }
+  for (const place of new Set(all.flatMap(({ published }) => placesOf(published)))) output.say(`served at ${place}`)
+  for (const [note, affected] of Map.groupBy(all, ({ published }) => published.note))
+    if (note) output.say(`warning: for ${counted(affected.length, 'publication')}: ${note}`)
+
+  if (all.length < refs.length)
+    throw new NodeError('ADD_INCOMPLETE', `${refs.length - all.length} of ${refs.length} could not be published`)
+}
+
+interface Succeeded {
+  ref: string
+  published: Published
+}
+
+/** Prints the failures, and returns the rest. */
+async function succeeded(output: Output, outcomes: AsyncIterable<PublishOutcome>): Promise<Succeeded[]> {
+  const all: Succeeded[] = []
+  for await (const { ref, published, error } of outcomes) {
+    if (published) all.push({ ref, published })
+    if (error) output.fail(`${oneLine(ref)}: ${error.message}`, error.code)
+  }
+  return all
+}
+
+function placesOf({ addresses, gateways = [] }: Published): string[] {
+  return [...addresses, ...gateways]
+}
+
+/** Throws CONFIRMATION_NEEDED. */
+async function confirm({ output, signal }: OnPeer, listed: readonly Succeeded[]): Promise<void> {
+  for (const { ref, published } of listed) {
+    output.warn(`'${oneLine(ref)}' would be served to everybody`)
+    sayContents(output, published)
+  }
+
+  const what = listed.length === 1 ? 'it' : `these ${listed.length}`
+  const answer = await askLine(`This cannot be undone. Publish ${what}? [y/N] `, signal)
   if (!/^y(es)?$/i.test(answer.trim()))
     throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; nothing was published')
 }

@@ -6,10 +6,11 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
+import type { BlockReader } from '../../core/ports.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import { times } from '../../core/times.ts'
 import { describeError } from '../../peer/home/errors.ts'
-import type { Reading } from '../../peer/operations/reading.ts'
+import type { Reading, ReadOptions, Resolved } from '../../peer/operations/reading.ts'
 import type { NameResolvers } from '../../peer/operations/refs.ts'
 import { hasToken } from '../http/listen.ts'
 import { isLoopbackClient as isThisMachine } from '../http/request-rate.ts'
@@ -25,7 +26,14 @@ import { type ContentRequest, mediaTypes, parseContentRequest } from './request.
 const contentReplies = lazy(() => import('./content.ts'))
 
 export interface AnswerDeps {
-  reading: Pick<Reading, 'run' | 'isHere' | 'dnslinks'>
+  reading: Pick<Reading, 'isHere' | 'dnslinks'> & {
+    run(
+      ref: string,
+      reason: string,
+      options: ReadOptions,
+      work: (content: BlockReader, resolved: Resolved, signal: AbortSignal) => Promise<void>,
+    ): Promise<void>
+  }
   routing: Pick<RoutingIndex, 'ipns'>
   clock: Pick<Clock, 'nowMs'>
 }
@@ -37,8 +45,11 @@ export interface GatewayCaches {
 }
 
 export interface AnswerOptions extends Listener {
-  /** The API token. It is required for `/name/` paths, and in a private network for `/ipns/` too. */
-  token: string
+  /**
+   * The API token. It is required for `/name/` paths, and in a private network for `/ipns/` too. The public gateway
+   * has none.
+   */
+  token: string | undefined
   /** In an open network: false for a root that is withheld. Everything below any other root is public. */
   mayServe?: ((root: CID) => boolean) | undefined
 }
@@ -60,12 +71,14 @@ export async function answer(
   const address = addressOf(request, options)
   const contentRequest = parseContentRequest(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
 
+  if (contentRequest?.kind === 'name' && options.token === undefined) throw new Refused(404, gatewayPaths)
+
   const requester = {
     address: request.socket.remoteAddress ?? '',
     host: address.host,
     headers,
     // `/ipfs/` paths need no token, so it is not checked for them.
-    hasToken: contentRequest?.kind !== 'ipfs' && hasToken(request, options.token),
+    hasToken: contentRequest?.kind !== 'ipfs' && isAuthorized(request, options.token),
   }
   const refusal = refusalOf(requester, options, contentRequest?.kind ?? 'ipfs')
   if (refusal) throw new Refused(refusal.status, refusal.why)
@@ -84,10 +97,14 @@ export async function answer(
 
   const location = uriRedirectOf(address.url)
   if (location) return await send({ status: 301, headers: { location } })
-  throw new Refused(
-    404,
-    'this is a gateway: /ipfs/CID shows content, and /ipns/NAME shows the content that an IPNS name points to',
-  )
+  throw new Refused(404, gatewayPaths)
+}
+
+const gatewayPaths =
+  'this is a gateway: /ipfs/CID shows content, and /ipns/NAME shows the content that an IPNS name points to'
+
+function isAuthorized(request: IncomingMessage, token: string | undefined): boolean {
+  return token !== undefined && hasToken(request, token)
 }
 
 /** The URL that the client requested. X-Forwarded headers are trusted only from loopback, in an open network. */
@@ -126,7 +143,7 @@ async function serve(
 
   const ref = refOf(asked)
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
-  const isAnonymous = !hasToken(request, token)
+  const isAnonymous = !isAuthorized(request, token)
   // Other text than a CID would be tried as a name or a label, which only `/name/` may reveal.
   const restrict = kind === 'name' ? undefined : onlyIpns
   const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous, restrict }

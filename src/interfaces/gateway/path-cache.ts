@@ -13,6 +13,12 @@ import { gatewayLimits } from './limits.ts'
 export class PathCache {
   /** For each path its `way`: the CIDs from the root down to the target. */
   readonly #cidsByPath = new Lru<string, CID[]>(gatewayLimits.waysMax)
+  readonly #mayServe: (cid: CID) => boolean
+
+  /** An entry is used only while `mayServe` is true for all its blocks. */
+  constructor(mayServe: (cid: CID) => boolean = () => true) {
+    this.#mayServe = mayServe
+  }
 
   /** Throws as `resolvePath` does. */
   async resolve({ content, signal }: Abortable & { content: BlockReader }, ref: Ref): Promise<Resolved> {
@@ -21,7 +27,7 @@ export class PathCache {
 
     const way = isCacheable ? this.#cidsByPath.get(name) : undefined
     const cid = way?.at(-1)
-    if (!way || !cid) {
+    if (!way || !cid || !way.every(this.#mayServe)) {
       const found = await resolvePath(content, ref, { signal })
       if (isCacheable) this.#cidsByPath.set(name, found.way)
       return found

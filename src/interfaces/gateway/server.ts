@@ -42,13 +42,13 @@ export interface Gateway extends AsyncDisposable {
   listenAtHome: Listen
 }
 
-export interface GatewayDeps extends AnswerDeps, Pick<LinkPagesDeps, 'links' | 'thumbnails'> {
-  clock: Clock
-  drain?: Drain
-}
+/** Without `links`, a path below `/link` is a path like any other. */
+export type GatewayDeps = AnswerDeps & { clock: Clock; drain?: Drain } & (LinkPagesDeps | { links?: undefined })
 
 export interface GatewayOptions extends AnswerOptions {
   port: number
+  /** What error messages call this listener, and how its address is changed. */
+  naming?: { what: string; flag: string }
 }
 
 /** Stops browsers from sniffing, which could make them treat a file as active content. */
@@ -66,21 +66,20 @@ const openNetworkHeaders = {
 
 /** Throws NodeError API_FAILED. */
 export async function openGateway(deps: GatewayDeps, options: GatewayOptions): Promise<Gateway> {
-  const { host, port, network } = options
+  const { host, port, network, naming = { what: 'the gateway', flag: '--gateway' } } = options
   const server = limitedServer(network === 'open' ? openNetworkHeaders : securityHeaders)
   const requestLimiter = new ConcurrencyLimiter({
     perClient: gatewayLimits.requestsPerClient,
     total: gatewayLimits.requestsMax,
   })
-  const pages = lazy(async () => {
-    const { LinkPages } = await import('./links/serve.ts')
-    return new LinkPages(deps)
-  })
-  const pathCache = new PathCache()
+  const linkPages = deps.links && lazy(() => loadLinkPages(deps))
+  // The public gateway, which has no token, must forget a path when any block on it is unpublished.
+  const pathCache = new PathCache(options.token === undefined ? (cid) => deps.reading.isHere(cid) : undefined)
 
   const admitAndRespond = (request: IncomingMessage, response: ServerResponse) => {
     const cancelBodyTimeout = limitBody(deps.clock, request, response)
-    const freeSlot = admit(requestLimiter, request, response)
+    const pages = isLink(request.url ?? '') ? linkPages : undefined
+    const freeSlot = admit(requestLimiter, request, response, { isForLink: pages !== undefined })
     if (!freeSlot) return
 
     response.once('close', freeSlot)
@@ -101,11 +100,16 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
   deps.drain?.watch(server)
 
   return {
-    ...(await listenOn(server, { host, port, what: 'the gateway', flag: '--gateway' })),
+    ...(await listenOn(server, { host, port, ...naming })),
     showsContent: showsContent(options),
     answerLink,
     listenAtHome: (hostPort, admits) => listenAtHome(hostPort, admits, answerLink, deps.drain),
   }
+}
+
+async function loadLinkPages(deps: LinkPagesDeps): Promise<LinkPages> {
+  const { LinkPages } = await import('./links/serve.ts')
+  return new LinkPages(deps)
 }
 
 function listenAtHome(
@@ -180,8 +184,9 @@ function admit(
   requestLimiter: ConcurrencyLimiter,
   request: IncomingMessage,
   response: ServerResponse,
+  { isForLink }: { isForLink: boolean },
 ): (() => void) | undefined {
-  const isForm = (request.method === 'POST' || request.method === 'PUT') && isLink(request.url ?? '')
+  const isForm = (request.method === 'POST' || request.method === 'PUT') && isForLink
   // Only a POST or PUT to a link needs its body.
   if (!isForm) request.resume()
 
@@ -213,8 +218,10 @@ function answerTunnels(server: Server): void {
   })
 }
 
-interface RequestDeps extends GatewayDeps, GatewayCaches {
-  pages: () => Promise<LinkPages>
+interface RequestDeps extends AnswerDeps, GatewayCaches {
+  clock: Clock
+  /** Set if the request is for a link. */
+  pages: (() => Promise<LinkPages>) | undefined
   /** Removes the time limit for the request's body. */
   cancelBodyTimeout: () => void
 }
@@ -242,7 +249,8 @@ async function respond(
   const send = (reply: Reply) => sendReply(response, reply, { isHead, signal, cancelReplyTimeout })
 
   try {
-    if (isLink(request.url ?? '')) await respondForLink(deps, { request, response, signal, send, cancelReplyTimeout })
+    const { pages } = deps
+    if (pages) await respondForLink(deps, await pages(), { request, response, signal, send, cancelReplyTimeout })
     else await answer(deps, options, { request, signal, send })
   } catch (error) {
     sendFailure(request, response, signal.aborted ? signal.reason : error)
@@ -253,6 +261,7 @@ async function respond(
 
 async function respondForLink(
   deps: RequestDeps,
+  pages: LinkPages,
   { request, response, signal, send, cancelReplyTimeout }: PendingLinkRequest,
 ): Promise<void> {
   const { method = '', url = '', headers, socket } = request
@@ -269,7 +278,6 @@ async function respondForLink(
   const address = socket.remoteAddress ?? ''
   const hasBegun = () => response.headersSent
 
-  const pages = await deps.pages()
   await pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun })
 }
 

@@ -1,5 +1,5 @@
-// Opens the listeners for other programs that the settings ask for: S3, WebDAV, the remote API and Kubo's RPC. Each adapter is loaded
-// only if it is needed.
+// Opens the optional listeners that the settings ask for: S3, WebDAV, the remote API, Kubo's RPC and the public gateway.
+// Each adapter is loaded only if it is needed.
 
 import * as commands from '../../advice/commands.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -14,20 +14,32 @@ const adapters = {
   webdav: { what: 'WebDAV', load: async () => (await import('../webdav/server.ts')).openWebdav },
   remoteApi: { what: 'remote API', load: async () => (await import('../http/remote/server.ts')).openRemoteApi },
   kuboApi: { what: "Kubo's RPC", load: async () => (await import('../http/kubo/open-listener.ts')).openKuboApi },
+  publicGateway: {
+    what: 'public gateway',
+    load: async () => (await import('../gateway/public-gateway.ts')).openPublicGateway,
+  },
 }
 
 export type Protocol = keyof typeof adapters
-type Addresses = { s3: string | null; webdav: string | null; remoteApi?: string; kuboApi?: string }
+type Addresses = {
+  s3: string | null
+  webdav: string | null
+  remoteApi?: string
+  kuboApi?: string
+  publicGateway?: string
+}
 
 function addressIn(settings: Partial<Config>, protocol: Protocol): string | undefined {
   if (protocol === 'remoteApi') return settings['api.remote']
   if (protocol === 'kuboApi') return settings['api.kubo']
+  if (protocol === 'publicGateway') return settings['public.gateway']
 
   return settings[protocol]
 }
 
 function howToLogIn(protocol: Protocol): string {
   if (protocol === 'kuboApi') return 'it needs no login, so every user of this machine can read and remove pins'
+  if (protocol === 'publicGateway') return 'it serves published content to everybody'
 
   const keyCreate = protocol === 'remoteApi' ? commands.keyCreateForApi : commands.keyCreate
   return `'${keyCreate('NAME')}' makes the credentials`
@@ -72,5 +84,6 @@ export async function openProtocols(
   peer.page.protocols = { s3: addresses.s3 ?? undefined, webdav: addresses.webdav ?? undefined }
   if (addresses.remoteApi) peer.page.protocols.remoteApi = addresses.remoteApi
   if (addresses.kuboApi) peer.page.protocols.kuboApi = addresses.kuboApi
+  if (addresses.publicGateway) peer.page.protocols.publicGateway = addresses.publicGateway
   return { addresses, lines }
 }

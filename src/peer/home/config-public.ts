@@ -1,12 +1,12 @@
-// The settings of the second host, with which a member serves published content, and of what the open network is told.
-// They are part of `configKeys`.
-import { oneOf, textList } from './config-parsers.ts'
+// The settings of the second host and the second gateway, with which a member serves published content, and of what the
+// open network is told. They are part of `configKeys`.
+import { listener, oneOf, textList } from './config-parsers.ts'
 
 export interface PublicConfig {
-  /** Empty if this machine serves no published content. */
   readonly 'public.listen': readonly string[]
   readonly 'public.bootstrap': readonly string[]
   readonly 'public.announce': readonly string[]
+  readonly 'public.gateway': string
   readonly provide: 'roots' | 'files'
 }
 
@@ -30,6 +30,12 @@ export const publicKeys = {
     fallback: [],
     explain: 'multiaddrs to advertise instead of those of `public.listen`, such as /dns4/home.example/tcp/4001',
     parse: textList,
+  },
+  'public.gateway': {
+    fallback: '',
+    explain:
+      'HOST:PORT at which this member serves published content and its `dnslinks` to every browser; it then stores all of that content; empty: off',
+    parse: listener(8080),
   },
   provide: {
     atOnce: true,

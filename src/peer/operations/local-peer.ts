@@ -106,6 +106,7 @@ function publicParts(parts: PeerParts) {
     wait: parts.wait,
 
     reading: parts.reading,
+    publicGateway: parts.publishing.gateway,
     routing: parts.routing,
     unpinned: parts.unpinned,
     thumbnails: parts.thumbnails,

@@ -16,7 +16,13 @@ export class PageLinks {
   /** `http://127.0.0.1:5101`; undefined while nothing is served. */
   address: string | undefined
   gateway: string | undefined
-  protocols: { s3?: string | undefined; webdav?: string | undefined; remoteApi?: string; kuboApi?: string } = {}
+  protocols: {
+    s3?: string | undefined
+    webdav?: string | undefined
+    remoteApi?: string
+    kuboApi?: string
+    publicGateway?: string
+  } = {}
 
   constructor({ clock, random }: { clock: Clock; random: Random }) {
     this.#clock = clock

@@ -53,6 +53,9 @@ const storageOperations = new Set([
 /** Status displays ask for these lists, which are empty on a storage machine. */
 const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.status', 'links.list', 'publishList'])
 
+/** Operations that need the rights of another one. */
+const checkedAs: Record<string, string> = { friendPreview: 'invite', publishAll: 'publish' }
+
 interface GuardDeps {
   home: Home
   online: () => Online | undefined
@@ -118,8 +121,7 @@ async function checkAndCall(
 
 /** The actions, each of which needs a right, that an operation can perform. */
 function restrictedActionsOf(name: string): Action[] {
-  // `friendPreview` is checked as if it were `invite`.
-  const operation = name === 'friendPreview' ? 'invite' : name
+  const operation = checkedAs[name] ?? name
   return actions.filter((action) => permissions[action].operation === operation)
 }
 

@@ -3,11 +3,17 @@
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { Peer } from '../../api/operations.ts'
-import type { Published } from '../../api/publishing.ts'
+import {
+  type PublishAllOptions,
+  type Published,
+  type PublishOptions,
+  type PublishOutcome,
+  publishedAtOnceMax,
+} from '../../api/publishing.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
-import { chunksOf } from '../../base/parallel.ts'
+import { chunksOf, eachOf } from '../../base/parallel.ts'
 import type { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import { publicationKey, publicationTag } from '../../content/pins/pin.ts'
@@ -21,7 +27,8 @@ import { may, requireRight } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
 import { RoutingError } from '../../network/routing/errors.ts'
 import { provideTimes } from '../../network/routing/provide-limits.ts'
-import { NodeError } from '../home/errors.ts'
+import type { Config } from '../home/config.ts'
+import { describeError, NodeError } from '../home/errors.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
 import { requireNoKeyAt } from '../ipns/targets.ts'
 import { requireMember } from '../node/membership.ts'
@@ -29,8 +36,10 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import { type PinRequestOptions, pinContent } from '../operations/pins.ts'
+import type { Reading } from '../operations/reading.ts'
 import { storedContents } from './contents.ts'
 import { type PublicPinDeps, pinForPublishing } from './pinning.ts'
+import { PublicReading } from './public-reading.ts'
 import { type Publication, publicationOf, publicationValues, recordPages } from './record.ts'
 import {
   type Answer,
@@ -43,34 +52,66 @@ import {
   recordStateOf,
   reports,
   servingOf,
-  stateOf,
   unconfirmedOf,
   whyUnannounced,
 } from './reports.ts'
 import { hasPublicCopies } from './served-copy.ts'
 import { PublicServer } from './server.ts'
+import { type StateKind, settle, settlePollMs } from './settling.ts'
 
-/** How long a command waits for the servers to follow, before it reports what they are doing. */
-const settleMs = 5_000
-const settlePollMs = 200
+/** Concurrent publications of one call. They share commits and signatures. */
+const writesAtATime = 32
+
+interface Written {
+  cid: CID
+  info: Published
+}
+
+/** What the listener of `public.gateway` needs from a peer. */
+export interface PublicGatewaySource {
+  reading: PublicReading
+  /** Reports the listener's URL to the members, until the returned function is called. */
+  listensAt(url: string): () => void
+  /** Why this machine can serve no published content, whatever is published. */
+  whyEmpty(): string | undefined
+}
 
 interface PublishingDeps
   extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log' | 'activity'>,
     Omit<PublicPinDeps, 'store'> {
   operations: Operations
   lifecycle: OnlineLifecycle
-  publicNames: Pick<PublicNames, 'announceIn'>
+  publicNames: Pick<PublicNames, 'announceIn' | 'recordOf'>
+  reading: Pick<Reading, 'dnslinks'>
 }
 
 export class Publishing {
+  readonly gateway: PublicGatewaySource
   readonly #deps: PublishingDeps
   /** A server must have closed before the next one takes its port. */
   readonly #turns = new Turns()
   #server: PublicServer | undefined
   #calls: Promise<Calls> | undefined
+  #gatewayUrl: string | undefined
 
   constructor(deps: PublishingDeps) {
     this.#deps = deps
+
+    const ready = async (signal: AbortSignal): Promise<void> => {
+      // In a turn, because the server may be about to be replaced.
+      const server = await this.#turns.run(async () => this.#server)
+      await server?.ready(signal)
+    }
+    this.gateway = {
+      reading: new PublicReading({ ...deps, ready, server: () => this.#server }),
+      listensAt: (url) => {
+        this.#gatewayUrl = url
+        return () => {
+          this.#gatewayUrl = undefined
+        }
+      },
+      whyEmpty: () => whyNeverServing(deps.needOnline(), deps.lifecycle.config),
+    }
   }
 
   async start(scope: Scope): Promise<void> {
@@ -81,19 +122,62 @@ export class Publishing {
   readonly publish: Peer['publish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       requireMember(this.#deps.needOnline().components)
-      const pinned = await pinForPublishing(this.#deps, givenText, { ...options, signal })
-      const { cid, contents } = pinned
-      const ref = pinned.ref.slice(0, limits.refCharactersMax).toWellFormed()
-      const described = contents && { contents }
-      if (options.dryRun) {
-        const since = timeOf(this.#deps.clock.nowMs())
-        return { cid: cid.toString(), ref, since, servers: [], addresses: [], ...described }
-      }
+      const written = await this.#write(givenText, options, signal)
+      if (!options.dryRun) await this.#awaitServers([written], signal)
 
-      const sinceMs = await this.#writeRecord(cid, ref, signal)
-      const answers = await this.#settle(cid, ['starting', 'unknown', 'fetching'], signal)
-      return { ...infoOf({ cid, ref, sinceMs }, answers), ...described }
+      return written.info
     })
+
+  readonly publishAll: Peer['publishAll'] = (refs, options = {}) =>
+    this.#deps.operations.stream(options, (signal) => this.#publishAll(refs, options, signal))
+
+  async *#publishAll(refs: string[], options: PublishAllOptions, signal: AbortSignal): AsyncGenerator<PublishOutcome> {
+    const { cwd, dryRun, ifCids, onProgress } = options
+    requireMember(this.#deps.needOnline().components)
+    if (refs.length > publishedAtOnceMax)
+      throw new NodeError('REQUEST_INVALID', `at most ${publishedAtOnceMax} REFs can be published at once`)
+    if (ifCids && ifCids.length !== refs.length)
+      throw new NodeError('REQUEST_INVALID', "'ifCids' must have one CID for each REF")
+
+    const outcomes: PublishOutcome[] = refs.map((ref) => ({ ref }))
+    const allWritten: Written[] = []
+    let done = 0
+
+    await eachOf(outcomes.entries(), writesAtATime, async ([at, outcome]) => {
+      try {
+        const written = await this.#write(outcome.ref, { cwd, dryRun, ifCid: ifCids?.[at] }, signal)
+        outcome.published = written.info
+        allWritten.push(written)
+      } catch (error) {
+        signal.throwIfAborted()
+        const { code, message } = describeError(error)
+        outcome.error = { code, message }
+      }
+      onProgress?.({ phase: 'writing', done: ++done, total: refs.length, unit: 'files' })
+    })
+
+    if (!dryRun) await this.#awaitServers(allWritten, signal)
+    yield* outcomes
+  }
+
+  /** Pins the content and writes its record. The result names no servers yet. */
+  async #write(givenText: string, options: PublishOptions, signal: AbortSignal): Promise<Written> {
+    const { cid, contents, ref: wholeRef } = await pinForPublishing(this.#deps, givenText, { ...options, signal })
+    const ref = wholeRef.slice(0, limits.refCharactersMax).toWellFormed()
+    const sinceMs = options.dryRun ? this.#deps.clock.nowMs() : await this.#writeRecord(cid, ref, signal)
+
+    const info = { cid: cid.toString(), ref, since: timeOf(sinceMs), servers: [], addresses: [] }
+    return { cid, info: { ...info, ...(contents && { contents }) } }
+  }
+
+  /** Waits for the members to serve new publications, and adds to their `info` who does. */
+  async #awaitServers(written: readonly Written[], signal: AbortSignal): Promise<void> {
+    const cids = written.map(({ cid }) => cid)
+    const answersByChunk = await this.#settle(cids, ['starting', 'unknown', 'fetching'], signal)
+
+    for (const [at, { info }] of written.entries())
+      Object.assign(info, servingOf(answersByChunk[Math.floor(at / askedMax)]!, at % askedMax))
+  }
 
   /**
    * Pins and publishes a DAG of which an admin, or a key that may publish, has just supplied every block. They must be
@@ -142,7 +226,7 @@ export class Publishing {
 
       await requireNoKeyAt(this.#deps.needOnline().components, cid, { signal })
       const silent = await records.withdraw(key, context, { signal })
-      const answers = await this.#settle(cid, ['serving', 'fetching'], signal, silent)
+      const [answers = []] = await this.#settle([cid], ['serving', 'fetching'], signal, silent)
       return { cid: cid.toString(), ...unconfirmedOf(answers) }
     })
 
@@ -205,23 +289,15 @@ export class Publishing {
     requireConclusive(doubtfulPage)
   }
 
-  /** Asks the members until none is in one of `transientStates`, or the time is up. Skips the `silent` ones. */
-  async #settle(
-    cid: CID,
-    transientStates: ReturnType<typeof stateOf>['kind'][],
+  /** Tells the members that the records have changed, and waits as `settle` does. Skips the `silent` ones. */
+  #settle(
+    cids: readonly CID[],
+    transientStates: readonly StateKind[],
     signal: AbortSignal,
     silent: readonly PeerId[] = [],
-  ): Promise<Answer[]> {
-    const { clock } = this.#deps
-    const untilMs = clock.monotonicMs() + settleMs
-
-    for (let round = 0; ; round++) {
-      const answers = await this.#askAll({ cids: [cid], hasChanged: round === 0, isUrgent: false }, signal, silent)
-      const isSettled = !answers.some((answer) => transientStates.includes(stateOf(answer).kind))
-      if (clock.monotonicMs() >= untilMs || isSettled) return answers
-
-      await sleep(clock, settlePollMs, signal)
-    }
+  ): Promise<Answer[][]> {
+    const ask = (question: Question) => this.#askAll(question, signal, silent)
+    return settle({ ask, clock: this.#deps.clock }, cids, transientStates, signal)
   }
 
   async #askAll(question: Question, signal: AbortSignal, silent: readonly PeerId[] = []): Promise<Answer[]> {
@@ -279,7 +355,8 @@ export class Publishing {
 
       const { config } = lifecycle
       const isMember = members.standing === 'member'
-      const isServing = isMember && config['public.listen'].length > 0 && may(ledger, members.self, 'writeRecords')
+      const isWanted = config['public.listen'].length > 0 || config['public.gateway'] !== ''
+      const isServing = isWanted && isMember && may(ledger, members.self, 'writeRecords')
       const addresses = [config['public.listen'], config['public.bootstrap'], config['public.announce']]
       // A text that changes exactly when the server must be replaced.
       const wantedSettings = JSON.stringify([isMember, isServing && addresses])
@@ -314,7 +391,8 @@ export class Publishing {
     if (online !== lifecycle.online || !isMember) return
     if (!isServing && !hasPublicCopies(store)) return
 
-    this.#server = new PublicServer({ ...this.#deps, online, config: () => lifecycle.config }, { isServing })
+    const serverDeps = { ...this.#deps, online, config: () => lifecycle.config, gateway: () => this.#gatewayUrl }
+    this.#server = new PublicServer(serverDeps, { isServing })
     await this.#openCalls(online)
   }
 
@@ -327,6 +405,15 @@ export class Publishing {
     await using _server = this.#server
     this.#server = undefined
   }
+}
+
+function whyNeverServing({ components }: Online, { network }: Config): string | undefined {
+  const { members, ledger } = components
+  if (network === 'open')
+    return `only a private cluster publishes; an open peer serves its content at the address in '${commands.config('gateway')}'`
+  if (members.standing !== 'member') return 'this machine is not a member of a cluster'
+
+  return may(ledger, members.self, 'writeRecords') ? undefined : "a storage machine cannot read its cluster's content"
 }
 
 function isAccepted(state: RecordState): boolean {

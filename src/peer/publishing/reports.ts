@@ -32,6 +32,9 @@ const report = maps('report', 'kind', {
     copies: list('list of copies', copyState, askedMax),
     /** In the same order. Releases before 0.7.0 do not send it. */
     records: maybe(list('list of provider records', recordState, askedMax)),
+    /** The URL at which its public gateway listens. */
+    gateway: maybe(sentence('URL', textMax)),
+    hasOnlyGateway: maybe(flag),
   },
 })
 export type Report = TypeOf<typeof report>
@@ -67,6 +70,9 @@ export function recordStateOf(answers: readonly Answer[]): RecordState {
 /** Why no member has announced the question's first CID. */
 export function whyUnannounced(answers: readonly Answer[]): string {
   const hosts = answers.map(({ report }) => report).filter((report) => report.kind === 'listening')
+  if (hosts.length > 0 && hosts.every(({ hasOnlyGateway }) => hasOnlyGateway))
+    return "only a gateway serves it; set 'public.listen' on a serving member"
+
   const showing = hosts.filter(({ records }) => records && records[0] !== 'absent')
 
   if (showing.some(({ hasDht }) => hasDht)) return 'no DHT server or hub has accepted the record'
@@ -76,10 +82,17 @@ export function whyUnannounced(answers: readonly Answer[]): string {
   return whyUnserved(answers, 0)
 }
 
-export function servingOf(answers: readonly Answer[], at = 0): Pick<Published, 'servers' | 'addresses' | 'note'> {
+type Serving = Pick<Published, 'servers' | 'addresses' | 'gateways' | 'note'>
+
+export function servingOf(answers: readonly Answer[], at = 0): Serving {
   const serving = answers.filter((answer) => stateOf(answer, at).kind === 'serving')
   const hosts = serving.map(({ report }) => report).filter((report) => report.kind === 'listening')
-  const found = { servers: serving.map(({ peer }) => peer), addresses: hosts.flatMap(({ addresses }) => addresses) }
+  const gateways = hosts.flatMap(({ gateway }) => gateway ?? [])
+  const found = {
+    servers: serving.map(({ peer }) => peer),
+    addresses: hosts.flatMap(({ addresses }) => addresses),
+    ...(gateways.length > 0 && { gateways }),
+  }
 
   if (hosts.length === 0) return { ...found, note: whyUnserved(answers, at) }
 
@@ -89,7 +102,10 @@ export function servingOf(answers: readonly Answer[], at = 0): Pick<Published, '
 }
 
 /** Why others may not find what these members serve. */
-function whyUnfindable(hosts: readonly Extract<Report, { kind: 'listening' }>[]): string | undefined {
+function whyUnfindable(servers: readonly Extract<Report, { kind: 'listening' }>[]): string | undefined {
+  const hosts = servers.filter(({ hasOnlyGateway }) => !hasOnlyGateway)
+  if (hosts.length === 0) return undefined
+
   if (hosts.every(({ isUnreachable }) => isUnreachable))
     return 'others cannot connect to the members that serve it; open the port of public.listen'
   if (hosts.every(({ addresses }) => addresses.length === 0))
@@ -131,6 +147,6 @@ export function unconfirmedOf(answers: readonly Answer[]): { unconfirmed: PeerId
   const names = mayServe.map(({ name }) => name).join(', ')
   return {
     unconfirmed,
-    note: `not confirmed by ${names}; a member with public.listen serves it until it learns of this`,
+    note: `not confirmed by ${names}; a member with public.listen or public.gateway serves it until it learns of this`,
   }
 }

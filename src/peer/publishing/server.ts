@@ -11,6 +11,7 @@ import { Scope } from '../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { Config } from '../home/config.ts'
+import type { PublicDht } from '../ipns/announcer.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { PublicBlockIndex } from './block-index.ts'
@@ -30,11 +31,17 @@ interface ServerDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'cl
   online: Online
   config: () => Config
   publicNames: Pick<PublicNames, 'announceIn'>
+  /** The URL of the public gateway, while that is open. */
+  gateway: () => string | undefined
 }
+
+/** The IPNS names are followed only for a DHT. A gateway without a public host needs them too. */
+const noDht: PublicDht = { size: () => 0, putValue: async () => 0, getValues: async () => [] }
 
 export class PublicServer implements Worker, AsyncDisposable {
   readonly name = 'serving published content'
   readonly #deps: ServerDeps
+  readonly #wantsHost: boolean
   readonly #scope = new Scope()
   readonly #table: CopyTable
   readonly #index: PublicBlockIndex
@@ -55,6 +62,7 @@ export class PublicServer implements Worker, AsyncDisposable {
     const table = new CopyTable(store.table(copiesTable))
     const index = new PublicBlockIndex(store.table(copiesTable))
     this.#deps = deps
+    this.#wantsHost = deps.config()['public.listen'].length > 0
     this.#table = table
     this.#index = index
 
@@ -72,7 +80,8 @@ export class PublicServer implements Worker, AsyncDisposable {
       this.#hasListed = true
       this.#listed.resolve()
     }
-    runWorkers(this.#scope, deps, [this.#follower, this])
+    if (deps.config()['public.gateway']) this.#scope.defer(deps.publicNames.announceIn(noDht))
+    runWorkers(this.#scope, deps, this.#wantsHost ? [this.#follower, this] : [this.#follower])
 
     this.#scope.defer(store.onLost((cid) => this.#recheck(cid)))
     if (store.hasLosses) this.#recheck(undefined)
@@ -112,14 +121,20 @@ export class PublicServer implements Worker, AsyncDisposable {
 
   report(cids: readonly CID[]): Report {
     if (!this.#follower) return { kind: 'off' }
-    if (!this.#host) return this.#failure ? { kind: 'failing', why: this.#failure } : { kind: 'starting' }
-    if (!this.#hasListed) return { kind: 'starting' }
+
+    const host = this.#host
+    const gateway = this.#deps.gateway()
+    const isOpening = this.#wantsHost && !host && !this.#failure
+    if (isOpening || !this.#hasListed) return { kind: 'starting' }
+    if (!host && !gateway) return { kind: 'failing', why: this.#failure ?? 'public.gateway is not open' }
 
     return {
       kind: 'listening',
-      addresses: this.#host.network.addresses().slice(0, addressesMax),
-      hasDht: this.#host.dht.size() > 0,
-      isUnreachable: this.#host.reach().kind === 'unreachable',
+      addresses: host?.network.addresses().slice(0, addressesMax) ?? [],
+      hasDht: host !== undefined && host.dht.size() > 0,
+      isUnreachable: host?.reach().kind === 'unreachable',
+      gateway,
+      hasOnlyGateway: !host,
       copies: cids.map((cid) => this.#copyStateOf(cid)),
       records: cids.map((cid) => this.#recordStateOf(cid)),
     }

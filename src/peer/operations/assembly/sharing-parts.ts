@@ -83,6 +83,7 @@ export function assembleSharing(
     needOnline,
     pinning,
     gate,
+    reading,
     publicNames,
     activity: activities.cluster,
     clock,

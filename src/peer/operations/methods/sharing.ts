@@ -6,7 +6,7 @@ import { provide } from '../providing.ts'
 
 export type SharingMethods = Pick<
   Peer,
-  'send' | 'sendTo' | 'follows' | 'publish' | 'publishList' | 'unpublish' | 'provide'
+  'send' | 'sendTo' | 'follows' | 'publish' | 'publishAll' | 'publishList' | 'unpublish' | 'provide'
 >
 
 type Deps = Pick<PeerParts, 'tickets' | 'publishing' | 'state' | 'operations' | 'reading'>
@@ -20,6 +20,7 @@ export function sharingMethods(deps: Deps): SharingMethods {
     follows: tickets.follows,
 
     publish: (ref, options) => publishing.publish(ref, options),
+    publishAll: (refs, options) => publishing.publishAll(refs, options),
     publishList: (options) => publishing.list(options),
     unpublish: (cid, options) => publishing.unpublish(cid, options),
     provide: (ref, options) => provide(deps, ref, options),
