@@ -17,7 +17,7 @@ import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { lastName } from '../../core/ref.ts'
 import { rpcLimits } from './limits.ts'
-import { type RpcContext, readAt, runAt } from './paths.ts'
+import { cidOf, type RpcContext, readAt, runAt } from './paths.ts'
 
 export interface Listed {
   name: string
@@ -35,7 +35,11 @@ export function fileSizeAt(context: RpcContext, path: string): Promise<number> {
 }
 
 export function blockAt(context: RpcContext, path: string): Promise<Block> {
-  return onlyOf(readAt(context, path, 'cat', (_content, { block }) => [block.lasting()]))
+  // Not through `readAt`, which would refuse a block that is invalid in its codec.
+  return runAt(context, path, 'cat', async (content, ref, options) => {
+    const block = await content.get(await cidOf(content, ref, options), options)
+    return block.lasting()
+  })
 }
 
 /** The node at a path, or the value inside one, encoded with `codec`. */

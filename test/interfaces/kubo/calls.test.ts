@@ -96,6 +96,22 @@ test('offline fetches nothing that another member has', async () => {
   assert.equal((await reader.rpc(`block/stat?arg=${cid}`))[0].Key, cid)
 })
 
+test('a block is returned even if it cannot be decoded, but is then not pinned', async () => {
+  const { Key } = await one('block/put?format=v0', 'not protobuf')
+  assert.equal(await textAt(`block/get?arg=${Key}`), 'not protobuf')
+
+  const jose = 'dag/put?input-codec=dag-jose&store-codec=dag-jose'
+  const envelope = [['', Buffer.from('a1677061796c6f616440', 'hex')]]
+  const [{ Cid }] = await api.rpc(jose, envelope)
+  assert.equal((await one(`block/stat?arg=${Cid['/']}`)).Size, 10)
+  await assert.rejects(api.rpc(`${jose}&pin=true`, envelope), /cannot follow/)
+})
+
+test('errors have the words by which programs tell them apart', async () => {
+  await assert.rejects(one(`cat?arg=${site}`), /this dag node is a directory/)
+  await assert.rejects(one(`cat?arg=${site}/nothing`), /no link named/)
+})
+
 test('arguments can be the lines of the body', async () => {
   const body = multipart([['stdin', `${page}\r\n${page}\n`]])
   const response = await api.send('POST', '/api/v0/cat', body, { 'content-type': multipartType })

@@ -16,6 +16,9 @@ class Float {
   }
 }
 
+/** DAG-JOSE is signed or encrypted CBOR. Its blocks can be stored, but not converted, and their links are not followed. */
+export const dagJoseCodec = 0x85
+
 /** The upper three bits of the first byte of a CBOR list or map, and the first byte of a 64-bit float. */
 const cborList = 0x80
 const cborMap = 0xa0
@@ -29,6 +32,9 @@ const isJson = (codec: number): boolean => codec === codecs.dagJson || codec ===
 
 /** Throws VALUE_INVALID and CODEC_UNSUPPORTED. */
 export function transcode(bytes: Uint8Array, { from, to }: { from: number; to: number }): Uint8Array {
+  if (from === dagJoseCodec && to === dagJoseCodec)
+    return transcode(bytes, { from: codecs.dagCbor, to: codecs.dagCbor })
+
   const value = decodeNode(bytes, from)
   const encoded = encodeNode(value, to)
   if (!isCbor(to)) return encoded
@@ -60,6 +66,8 @@ export function encodeNode(value: unknown, codec: number): Uint8Array {
   return orInvalid('this node cannot be written in that codec', () => {
     if (codec === codecs.dagCbor) return dagCbor.encode(value)
     if (codec === codecs.dagPb) return dagPb.encode(withSortedLinks(value as dagPb.PBNode))
+
+    if (codec === dagJoseCodec) throw new Error('DAG-JOSE must be given in that codec')
 
     if (codec === codecs.raw) {
       if (!(value instanceof Uint8Array)) throw new Error('a raw block holds only bytes')

@@ -1,4 +1,5 @@
 // The codecs and hash functions that options of Kubo's RPC can name.
+import { dagJoseCodec } from '../../../content/files/unixfs/transcode.ts'
 import { codecs, digestOf, sha256Code } from '../../../core/block.ts'
 import type { Options } from './options.ts'
 
@@ -20,6 +21,7 @@ export const codecsByName: Record<string, number> = {
   'dag-json': codecs.dagJson,
   cbor: codecs.cbor,
   json: codecs.json,
+  'dag-jose': dagJoseCodec,
 }
 
 export function codecIn(options: Options, name: string, fallback: string): number {

@@ -45,6 +45,8 @@ export const readCommands: Record<string, Command> = {
   'files/stat': statCommand,
   'block/get': {
     args: [1, 1],
+    // kubo-rpc-client's `dag.get` follows a path itself, and repeats its options here.
+    options: 'path local-resolve',
     async bytes(call) {
       const { bytes } = await blockAt(call, call.args[0]!)
       return { bytes: [bytes], sizeBytes: bytes.byteLength }

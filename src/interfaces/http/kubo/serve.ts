@@ -38,6 +38,13 @@ const statuses: Record<string, number> = {
   QUORUM_UNAVAILABLE: 503,
 }
 
+/** Kubo's errors have no codes, so programs tell them apart by these words. They are added to the message. */
+const kuboWords: Record<string, string> = {
+  IS_DIRECTORY: 'this dag node is a directory',
+  PATH_NOT_FOUND: 'no link named so',
+  NOT_FOUND: 'block was not found locally',
+}
+
 const jsonLines = { 'content-type': 'application/json', 'x-chunked-output': '1' }
 
 export const kuboRpc: Protocol = { answer, fail }
@@ -148,7 +155,8 @@ function withHeadSent(response: ServerResponse, headers: Record<string, string>)
 }
 
 function fail(request: IncomingMessage, response: ServerResponse, error: unknown): void {
-  const { code, message } = describeError(error)
+  const { code, message: sentence } = describeError(error)
+  const message = kuboWords[code] ? `${sentence} (${kuboWords[code]})` : sentence
 
   if (!response.headersSent) {
     sendError(response, statuses[code] ?? 500, message)

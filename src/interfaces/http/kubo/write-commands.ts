@@ -1,7 +1,7 @@
 // The commands of Kubo's RPC that store content. Results are sent only once everything is stored and, if requested,
 // pinned. `options.only` returns an option's value, and throws unless it is one of those listed. It is often called
 // just for that check.
-import { transcode } from '../../../content/files/unixfs/transcode.ts'
+import { dagJoseCodec, transcode } from '../../../content/files/unixfs/transcode.ts'
 import { valueTooLarge } from '../../../content/files/unixfs/values.ts'
 import { codecs, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -107,7 +107,7 @@ async function* putNodes(call: Call): AsyncGenerator<object> {
     if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
     return bytes
   })
-  const stored = await putBlocks(call, nodes, { codec: to, hashCode, version: 1, pin, isNode: true })
+  const stored = await putBlocks(call, nodes, { codec: to, hashCode, version: 1, pin, isNode: to !== dagJoseCodec })
 
   for (const { cid } of stored) yield { Cid: { '/': cid.toString() } }
 }
@@ -185,7 +185,7 @@ async function* withProgress(call: Call, { path, content }: Uploaded & { type: '
     call.progress({ Name: path.join('/'), Bytes: doneBytes })
   }
 
-  if (doneBytes > shownBytes) call.progress({ Name: path.join('/'), Bytes: doneBytes })
+  if (doneBytes > shownBytes || doneBytes === 0) call.progress({ Name: path.join('/'), Bytes: doneBytes })
 }
 
 function attributeRulesOf(options: Options): AttributeRules {
