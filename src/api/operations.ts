@@ -13,6 +13,7 @@ import { folderOperations } from './folders.ts'
 import { ipnsOperations } from './ipns.ts'
 import { keyOperations } from './keys.ts'
 import { kitOperations } from './kits.ts'
+import { importKubo } from './kubo-import.ts'
 import { linkOperations } from './links.ts'
 import { mountOperations } from './mounts.ts'
 import { nameOperations } from './names.ts'
@@ -33,6 +34,7 @@ export const operations = {
   ...clusterOperations,
   ...peerOperations,
   ...eventOperations,
+  importKubo,
   wait,
   setup,
   dag: dagOperations,

@@ -8,11 +8,13 @@ import { carRoots } from '../../content/files/read/car.ts'
 import { writeWhole } from '../../content/files/write/temporary.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize } from '../../core/units.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Context } from '../context.ts'
 import { define, onAnyPeer, type Register } from '../define.ts'
 import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
 import { sourceAt } from '../source.ts'
 import { type Target, targetAt, writeToStream } from '../target.ts'
+import { importKubo, kuboFlags } from './import-kubo.ts'
 
 export const registerCar: Register = (parent) => {
   define(parent, {
@@ -34,33 +36,60 @@ export const registerCar: Register = (parent) => {
 
   define(parent, {
     name: 'import',
-    args: '<file...>',
-    summary: "import CAR files (v1 or v2) and pin their roots; '-' reads stdin",
-    flags: [...pinFlags, ['--no-pin', 'do not pin the roots, so gc may delete them']],
-    examples: ['potluck import photos.car', 'curl https://example.org/x.car | potluck import -'],
-    action: onAnyPeer('import', async ({ peer, output, signal }, files, flags) => {
-      const pinOptions = pinOptionsOf(flags, output, files.length)
-
-      for (const file of files) {
-        const source = await sourceAt(file)
-        // The size is unknown for stdin, and for a pipe or device, which reports 0.
-        const total = file === '-' ? undefined : (await stat(file)).size || undefined
-        const roots = await peer.importCar(source, {
-          ...pinOptions,
-          pin: flags.pin !== false,
-          signal,
-          onProgress: (progress) => output.progress(progress.phase === 'reading' ? { ...progress, total } : progress),
-        })
-        if (roots.length === 0) output.say(`${file} names no root, so nothing is pinned, and gc may delete its blocks`)
-
-        for (const imported of roots) {
-          await output.result(imported, `${imported.cid}  ${imported.blocks} blocks, ${formatSize(imported.bytes)}`)
-          if (imported.note) output.say(imported.note)
-        }
-      }
-    }),
+    args: '[file...]',
+    summary: "import CAR files (v1 or v2) and pin their roots, or move a Kubo node in; '-' reads stdin",
+    flags: [...pinFlags, ['--no-pin', 'do not pin the roots, so gc may delete them'], ...kuboFlags],
+    examples: [
+      'potluck import photos.car',
+      'curl https://example.org/x.car | potluck import -',
+      'potluck import --from-kubo http://127.0.0.1:5001 --repo ~/.ipfs',
+    ],
+    async action(context, files, flags) {
+      const url = kuboUrlIn(files, flags)
+      if (url === undefined) await importCars(context, files, flags)
+      else await importKubo(context, url, flags)
+    },
   })
 }
+
+/** Undefined if the command imports CAR files. Throws REQUEST_INVALID if it mixes both forms, or has neither. */
+function kuboUrlIn(files: readonly string[], flags: Record<string, unknown>): string | undefined {
+  const { fromKubo, repo, clusterState, publish, yes, dryRun, pin, ...forCars } = flags
+  const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+
+  if (fromKubo !== undefined) {
+    const hasCarInput = files.length > 0 || pin === false || Object.keys(forCars).length > 0
+    if (hasCarInput) throw invalid('--from-kubo takes no files, and none of the flags for their pins')
+    return String(fromKubo)
+  }
+
+  if ([repo, clusterState, publish, yes, dryRun].some((value) => value !== undefined))
+    throw invalid('--repo, --cluster-state, --publish, --yes and --dry-run need --from-kubo')
+  if (files.length === 0) throw invalid("missing required argument 'file'")
+  return undefined
+}
+
+const importCars = onAnyPeer('import', async ({ peer, output, signal }, files, flags) => {
+  const pinOptions = pinOptionsOf(flags, output, files.length)
+
+  for (const file of files) {
+    const source = await sourceAt(file)
+    // The size is unknown for stdin, and for a pipe or device, which reports 0.
+    const total = file === '-' ? undefined : (await stat(file)).size || undefined
+    const roots = await peer.importCar(source, {
+      ...pinOptions,
+      pin: flags.pin !== false,
+      signal,
+      onProgress: (progress) => output.progress(progress.phase === 'reading' ? { ...progress, total } : progress),
+    })
+    if (roots.length === 0) output.say(`${file} names no root, so nothing is pinned, and gc may delete its blocks`)
+
+    for (const imported of roots) {
+      await output.result(imported, `${imported.cid}  ${imported.blocks} blocks, ${formatSize(imported.bytes)}`)
+      if (imported.note) output.say(imported.note)
+    }
+  }
+})
 
 /** Enough bytes to contain the header of a CAR with one root. */
 const headerBytes = 4_096

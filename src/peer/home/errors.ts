@@ -37,6 +37,9 @@ export type NodeErrorCode =
   | 'LINK_ENDED'
   | 'LINK_FULL'
   | 'LINK_PASSWORD'
+  | 'IMPORT_INCOMPLETE'
+  | 'KUBO_REFUSED'
+  | 'KUBO_UNREACHED'
   | 'LINK_UNAVAILABLE'
   | 'LOGINS_LIMITED'
   | 'MOUNT_BUSY'
@@ -315,6 +318,9 @@ const meanings: Record<AnyErrorCode, Row> = {
   JOIN_UNREACHED: [unavailable, 502],
   LINK_ENDED: [notFound, 410],
   LINK_FULL: [failed, 413],
+  IMPORT_INCOMPLETE: [failed, 502],
+  KUBO_REFUSED: [failed, 502],
+  KUBO_UNREACHED: [unavailable, 502],
   LINK_PASSWORD: [refused, 403],
   LINK_UNAVAILABLE: [unavailable, 502],
   MOUNT_BUSY: [failed, 409],

@@ -27,6 +27,7 @@ export interface LocalPeer
     MachineMethods,
     PublicParts {
   status: StatusMethod
+  importKubo: Peer['importKubo']
   readonly rpc: Rpc
   /** The settings in force. */
   readonly settings: Config
@@ -58,6 +59,11 @@ export function createLocalPeer(ports: PeerPorts, config: Config, opened: Scope)
     ...healthMethods(parts),
     ...machineMethods(parts, () => peer),
     status: statusMethod(parts),
+    importKubo: (url, options = {}) =>
+      parts.operations.run(options, async (signal) => {
+        const { importFromKubo } = await import('../kubo/import/import.ts')
+        return await importFromKubo({ ...rpc.deps, ipns: peer.ipns, wait: peer.wait }, url, { ...options, signal })
+      }),
 
     get rpc() {
       return rpc

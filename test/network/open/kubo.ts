@@ -63,6 +63,8 @@ export async function startKubo({ key = 'ed25519', listen = '/ip4/127.0.0.1/tcp/
     return {
       id: id as string,
       address: addresses[0] as string,
+      repo: env.IPFS_PATH,
+      url: `http://127.0.0.1:${(await readFile(join(env.IPFS_PATH, 'api'), 'utf8')).split('/').at(-1)}`,
       run,
       add,
       subscribe,

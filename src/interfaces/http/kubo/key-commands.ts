@@ -32,7 +32,7 @@ const bases: Record<string, MultibaseEncoder<string>> = {
   z: base58btc,
 }
 
-const keyList: Command = { options: 'l ipns-base', one: listKeys }
+const keyList: Command = { needs: 'local', options: 'l ipns-base', one: listKeys }
 
 export const keyCommands: Record<string, Command> = {
   'key/list': keyList,
@@ -49,6 +49,7 @@ export const keyCommands: Record<string, Command> = {
   'key/rename': { writes: true, needs: 'token', args: [2, 2], options: 'force|f ipns-base', one: rename },
   'name/publish': {
     writes: true,
+    needs: 'local',
     args: [1, 1],
     options: 'key|k lifetime|t ttl resolve allow-offline allow-delegated quieter|Q v1compat ipns-base',
     one: publish,

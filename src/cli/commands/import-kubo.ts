@@ -1,0 +1,91 @@
+// `potluck import --from-kubo`: moves a Kubo node in, and says what stays behind and whether Kubo is still needed.
+import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
+import type { KuboImported, LeftBehind } from '../../api/kubo-import.ts'
+import { counted, formatSize } from '../../core/units.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { expandPath } from '../../peer/home/local-path.ts'
+import type { Context } from '../context.ts'
+import { oneLine } from '../output.ts'
+
+export const kuboFlags: [flag: string, explain: string][] = [
+  ['--from-kubo <url>', 'instead of files, copy the pins and the file tree of the Kubo whose RPC is at this URL'],
+  ['--repo <dir>', "with --from-kubo: also move the IPNS keys in Kubo's repository, such as ~/.ipfs"],
+  ['--cluster-state <file>', "with --from-kubo: take names, copies and expiry from IPFS Cluster's state export"],
+  ['--publish', 'with --from-kubo: publish every pin'],
+  ['--yes', 'with --from-kubo: confirm that the content of a private swarm may become public'],
+  ['--dry-run', 'with --from-kubo: store nothing, and say what would be copied'],
+]
+
+type KuboFlags = {
+  repo?: string
+  clusterState?: string
+  publish?: true
+  yes?: true
+  dryRun?: true
+}
+
+/** Throws IMPORT_INCOMPLETE after the report, if Kubo could not give a pin whole. */
+export async function importKubo(context: Context, url: string, flags: KuboFlags): Promise<void> {
+  const { output, signal } = context
+  const { publish, yes, dryRun } = flags
+  const repo = flags.repo === undefined ? undefined : resolve(expandPath(flags.repo))
+  const clusterState = flags.clusterState === undefined ? undefined : resolve(expandPath(flags.clusterState))
+
+  await using peer = await context.runningPeer()
+  const options = { repo, clusterState, publish, yes, dryRun, signal, onProgress: output.progress }
+  const imported = await peer.importKubo(url, options)
+  await output.result(imported, reportOf(imported, { isDryRun: dryRun === true }).join('\n'))
+
+  const incompleteCount = imported.left.filter(({ kind }) => kind === 'incomplete').length
+  if (incompleteCount > 0)
+    throw new NodeError('IMPORT_INCOMPLETE', `${counted(incompleteCount, 'pin')} could not be read whole from Kubo`)
+}
+
+function reportOf(imported: KuboImported, { isDryRun }: { isDryRun: boolean }): string[] {
+  const { copied, present, bytes, keys, left, unpinnedBlocks, notes } = imported
+  const pins = counted(copied, 'pin')
+  const summary = isDryRun ? `would copy ${pins}` : `copied ${pins} (${formatSize(bytes)})`
+  const lines = [present > 0 ? `${summary}; potluck had ${present} already` : summary]
+
+  for (const { key, name, value, note } of keys) {
+    const line = `${isDryRun ? 'would move' : 'moved'} the IPNS key ${key}: ${name}${value === null ? '' : ` -> ${value}`}`
+    lines.push(oneLine(note === undefined ? line : `${line} (${note})`))
+  }
+
+  lines.push(...left.map(leftLine))
+  if (unpinnedBlocks === undefined) lines.push('stays behind: any unpinned blocks, which Kubo could not list')
+  else if (unpinnedBlocks > 0) lines.push(`stays behind: ${counted(unpinnedBlocks, 'unpinned block')}`)
+
+  lines.push(...notes)
+  if (!imported.public) lines.push('the pins are not public; repeat this command with --publish to serve them to IPFS')
+  if (!isDryRun) lines.push(verdictOf(imported))
+  return lines
+}
+
+const kindTexts: Record<LeftBehind['kind'], string> = {
+  incomplete: 'the incomplete pin',
+  direct: 'the direct pin',
+  elsewhere: "IPFS Cluster's pin",
+  expired: 'the expired pin',
+  key: 'the IPNS key',
+}
+
+function leftLine({ kind, cid, label, why }: LeftBehind): string {
+  const subject = [kindTexts[kind], cid, label && `'${label}'`].filter(Boolean).join(' ')
+  return oneLine(`stays behind: ${subject}: ${why}`)
+}
+
+function verdictOf({ complete, left, lackingCopies }: KuboImported): string {
+  if (complete) return 'every pin has its copies and every IPNS key has moved: Kubo can be switched off'
+
+  const keyCount = left.filter(({ kind }) => kind === 'key').length
+  const pinCount = left.filter(({ kind }) => kind !== 'key' && kind !== 'expired').length
+  const reasons: string[] = []
+  if (pinCount > 0) reasons.push(`${counted(pinCount, 'pin has', 'pins have')} not moved`)
+  if (keyCount > 0) reasons.push(`${counted(keyCount, 'IPNS key has', 'IPNS keys have')} not moved`)
+  if (lackingCopies > 0)
+    reasons.push(`${counted(lackingCopies, 'pin lacks', 'pins lack')} copies (see '${commands.status()}')`)
+
+  return `keep Kubo running: ${reasons.join(', and ')}; repeat this command to check again`
+}

@@ -1,0 +1,194 @@
+// `import --from-kubo`: moves a Kubo node's pins, file tree and IPNS keys in, and reports what stays behind. It keeps no
+// state of its own. A repetition skips the pins that exist, so it also resumes an interrupted run.
+import { CID } from 'multiformats/cid'
+import type { KuboImported, KuboImportOptions, LeftBehind } from '../../../api/kubo-import.ts'
+import type { Peer } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import { FingerprintSet, seededHash } from '../../../content/store/marks.ts'
+import type { Block } from '../../../core/block.ts'
+import { requireRight } from '../../../core/rights.ts'
+import { NodeError } from '../../home/errors.ts'
+import { requireRecords } from '../../node/membership.ts'
+import { holdersPossible, listPins } from '../../operations/pins.ts'
+import type { RpcDeps } from '../deps.ts'
+import { KuboClient, parseRpcUrl } from './client.ts'
+import { readClusterState } from './cluster-state.ts'
+import { PinCopier } from './copy-pin.ts'
+import { countOtherBlocks, inventoryOf } from './inventory.ts'
+import { moveKeys } from './keys.ts'
+import { importLimits } from './limits.ts'
+import { type ExistingPin, leftPin, type Plan, planImport, type WantedPin } from './plan.ts'
+import { openRepo } from './repo.ts'
+import { type Swarm, swarmOf } from './swarm.ts'
+
+export interface ImportDeps
+  extends Pick<RpcDeps, 'store' | 'linksOf' | 'pinning' | 'publishing' | 'needOnline' | 'clock'>,
+    Pick<Peer, 'ipns' | 'wait'> {}
+
+type Options = KuboImportOptions & { signal: AbortSignal }
+
+/** The errors that concern one pin. Any other, such as a full disk, ends the import. */
+const faultsOfOnePin = new Set<string | undefined>([
+  ...['KUBO_REFUSED', 'CAR_INVALID', 'CAR_TRUNCATED', 'MISMATCH', 'HASH_UNSUPPORTED', 'BLOCK_TOO_LARGE'],
+  ...['CODEC_UNSUPPORTED', 'DAG_INVALID', 'DAG_TOO_LARGE', 'REQUEST_INVALID'],
+])
+
+/** Throws NO_PEER, KUBO_UNREACHED, CONFIRMATION_NEEDED, ROLE_REFUSED and REQUEST_INVALID. */
+export async function importFromKubo(deps: ImportDeps, url: string, options: Options): Promise<KuboImported> {
+  const { publish = false, yes = false, dryRun = false, signal } = options
+  const { host, components } = deps.needOnline()
+  const { isAlone, ledger, members } = requireRecords(components)
+  if (publish) requireRight(ledger, members.self, 'publish')
+
+  // Read and check all input before anything is stored.
+  using kubo = new KuboClient(parseRpcUrl(url))
+  const clusterPins = options.clusterState === undefined ? [] : await readClusterState(options.clusterState, { signal })
+  const inventory = await inventoryOf(kubo, { signal })
+  const { peerId, addresses } = inventory
+  const repo = options.repo === undefined ? undefined : await openRepo(options.repo, peerId)
+
+  const isPublic = publish || isAlone
+  const node = { kubo, peerId, addresses, repo, clock: deps.clock }
+  const swarm = isPublic && !yes ? await swarmOf(node, { signal }) : 'public'
+  if (swarm !== 'public' && !dryRun) throw new NodeError('CONFIRMATION_NEEDED', swarmWarning(swarm))
+
+  const holders = isAlone ? undefined : holdersPossible(deps.pinning(), undefined)
+  const existing = await existingPins(deps, { signal })
+  const planned = planImport({ ...inventory, clusterPins, existing, holders, nowMs: deps.clock.nowMs() })
+  const publishes = publish && !isAlone
+  const plan = publishes ? await withUnpublished(deps, planned, signal) : planned
+
+  // The content comes before the keys, so that a name never points to what is not here yet.
+  const copying = await copyPins(deps, kubo, dryRun ? [] : plan.toCopy, { ...options, publishes })
+  const keys = await moveKeys({ kubo, repo, ipns: deps.ipns, signer: host.signer }, inventory.keys, { dryRun, signal })
+
+  const kept = [...plan.present, ...copying.copied]
+  const notRead = [...plan.present, ...(dryRun ? plan.toCopy : [])].map(({ cid }) => cid)
+  for (const { cid } of inventory.directPins) copying.blocks.add(CID.parse(cid).multihash.bytes)
+  const unpinnedBlocks = await countOtherBlocks(kubo, { known: copying.blocks, roots: notRead }, { signal })
+
+  const left = [...copying.incomplete, ...plan.left, ...keys.left]
+  const lackingCopies = dryRun ? 0 : await countLackingCopies(deps, kept, options)
+  const hasExpiry = clusterPins.some(({ expiresMs }) => expiresMs !== undefined)
+
+  return {
+    copied: dryRun ? plan.toCopy.length : copying.copied.length,
+    present: plan.present.length,
+    bytes: copying.bytes,
+    public: isPublic,
+    keys: keys.moved,
+    left,
+    ...(unpinnedBlocks !== undefined && { unpinnedBlocks }),
+    lackingCopies,
+    notes: notesOn({ swarm, hasExpiry, isAlone, publishes }),
+    complete: !dryRun && lackingCopies === 0 && left.every(({ kind }) => kind === 'expired'),
+  }
+}
+
+function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; isAlone: boolean; publishes: boolean }): string[] {
+  const notes: string[] = []
+  if (facts.swarm !== 'public') notes.push(swarmWarning(facts.swarm))
+  if (facts.hasExpiry && facts.isAlone) notes.push('pins do not expire in the open network')
+  if (facts.hasExpiry && facts.publishes) notes.push('a pin that expires stays public until it is unpublished')
+
+  return notes
+}
+
+function swarmWarning(swarm: Swarm): string {
+  const finding = swarm === 'private' ? 'this Kubo is in a private swarm' : 'this Kubo may be in a private swarm'
+  return `${finding}, and its content would become public; --yes confirms that`
+}
+
+async function existingPins({ pinning }: ImportDeps, options: Abortable): Promise<Map<string, ExistingPin>> {
+  const existing = new Map<string, ExistingPin>()
+
+  for await (const { cid, alsoAs, label, copies, held, state, expires, size } of listPins(pinning(), options)) {
+    const pin = { label, copies, held, state, expires, size }
+    existing.set(cid, pin)
+    if (alsoAs) existing.set(alsoAs, pin)
+  }
+
+  return existing
+}
+
+/** A pin that exists and is not published is copied again, because only what Kubo has sent may be published. */
+async function withUnpublished({ publishing }: ImportDeps, plan: Plan, signal: AbortSignal): Promise<Plan> {
+  const present: WantedPin[] = []
+  const toCopy = [...plan.toCopy]
+
+  await eachOf(plan.present, importLimits.pinsAtOnce, async (pin) => {
+    const isPublished = await publishing.isPublished(CID.parse(pin.cid), signal)
+    if (isPublished) present.push(pin)
+    else toCopy.push(pin)
+  })
+
+  return { ...plan, present, toCopy }
+}
+
+interface Copying {
+  copied: WantedPin[]
+  incomplete: LeftBehind[]
+  /** The multihashes of the blocks that were read. */
+  blocks: FingerprintSet
+  bytes: number
+}
+
+async function copyPins(
+  deps: ImportDeps,
+  kubo: KuboClient,
+  pins: readonly WantedPin[],
+  { publishes, signal, onProgress }: Options & { publishes: boolean },
+): Promise<Copying> {
+  const copying: Copying = { copied: [], incomplete: [], blocks: new FingerprintSet(seededHash(0)), bytes: 0 }
+
+  const onBlock = ({ cid, bytes }: Block): void => {
+    copying.blocks.add(cid.multihash.bytes)
+    copying.bytes += bytes.byteLength
+    onProgress?.({
+      phase: 'reading',
+      done: copying.bytes,
+      unit: 'bytes',
+      note: `${copying.copied.length} of ${pins.length} pins`,
+    })
+  }
+  const copier = new PinCopier({ ...deps, kubo, onBlock })
+
+  // After a failure that ends the import, the running copies finish first, so that none outlives the operation.
+  let failure: { error: unknown } | undefined
+  await eachOf(pins, importLimits.pinsAtOnce, async (pin) => {
+    if (failure) return
+
+    try {
+      await copier.copy(pin, { publishes, signal })
+      copying.copied.push(pin)
+    } catch (error) {
+      if (faultsOfOnePin.has(codeOf(error))) copying.incomplete.push(leftPin('incomplete', pin, sentenceOf(error)))
+      else failure ??= { error }
+    }
+  })
+  if (failure) throw failure.error
+
+  return copying
+}
+
+/** Waits a while for the copies, and then counts the pins that have fewer than they ask for. */
+async function countLackingCopies(deps: ImportDeps, pins: readonly WantedPin[], options: Options): Promise<number> {
+  const { signal, onProgress } = options
+
+  // Whatever the wait has left undone shows in the list.
+  await deps.wait({ timeoutMs: importLimits.copiesMs, signal, onProgress }).catch((error: unknown) => {
+    if (codeOf(error) !== 'UNSETTLED') throw error
+  })
+
+  const existing = await existingPins(deps, { signal })
+  const { isAlone } = deps.needOnline().components
+  const hasCopies = (pin: ExistingPin | undefined): boolean => {
+    // On a member, a pin without a size is local so far, and asks for only one copy until it has a record.
+    if (!pin || (pin.size === null && !isAlone)) return false
+    return pin.held >= pin.copies
+  }
+
+  return pins.filter(({ cid }) => !hasCopies(existing.get(cid))).length
+}

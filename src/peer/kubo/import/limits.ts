@@ -1,0 +1,23 @@
+// The limits of `import --from-kubo`.
+import { KiB, MiB } from '../../../base/quantities.ts'
+
+export const importLimits = {
+  /** Pins of one node or one cluster state. All are listed in memory, with about 300 bytes each. */
+  pinsMax: 2_000_000,
+  /** Pins that are copied concurrently. Small ones then share commits and messages. */
+  pinsAtOnce: 64,
+  /** Of those, the pins that may exceed `smallBytes`. The writer of each buffers several megabytes. */
+  largePinsAtOnce: 2,
+  smallBytes: 256 * KiB,
+  /** Roots in one call of `refs`, whose arguments are in its URL. */
+  rootsPerCall: 200,
+  /** One line or one whole answer of Kubo, apart from a CAR; and a file of its repository. */
+  answerBytesMax: 4 * MiB,
+  whyCharactersMax: 300,
+  /** How long Kubo may send nothing. Its pins can be locked for minutes, by a garbage collection. */
+  silenceMs: 600_000,
+  /** How long the swarm port has to show that it speaks no private protocol. */
+  probeMs: 2_000,
+  /** How long an import waits for the copies. Later ones are made all the same, and a repetition reports them. */
+  copiesMs: 120_000,
+} as const

@@ -1,0 +1,199 @@
+// `import --from-kubo` against a real Kubo, with faults between the two.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { buffer, text } from 'node:stream/consumers'
+import { describe, test } from 'node:test'
+import { CID } from 'multiformats/cid'
+import { carOf } from '../../../src/content/files/read/car.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { addText, homesFor, open } from '../../network/open/homes.ts'
+import { startKubo, withoutKubo } from '../../network/open/kubo.ts'
+import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
+import { Program } from '../../twins/program.ts'
+import { listAt, servedBy, serving, strangerAt } from '../publishing/stranger.ts'
+
+const labelsOf = async (peer) => (await Array.fromAsync(peer.pinList(), ({ label }) => label)).filter(Boolean).sort()
+const kindsOf = ({ left }) => left.map(({ kind }) => kind).sort()
+
+/** A new Kubo has pinned the empty directory. */
+async function emptyKubo() {
+  const kubo = await startKubo()
+  await kubo.run('pin', 'rm', 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn')
+  return kubo
+}
+
+/** Passes requests on to Kubo. `change` gets each command with its argument and answer, and returns the answer. */
+async function proxyTo(t, kubo, change) {
+  const server = createServer(async (request, response) => {
+    const { pathname, searchParams } = new URL(request.url, kubo.url)
+    const answer = await fetch(kubo.url + request.url, { method: 'POST' })
+    const body = await change(pathname.slice('/api/v0/'.length), searchParams.get('arg'), await buffer(answer.body))
+
+    if (body) response.writeHead(answer.status).end(body)
+    else response.destroy()
+  }).listen(0, '127.0.0.1')
+  t.after(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+
+  return `http://127.0.0.1:${server.address().port}`
+}
+
+describe('moving a Kubo node in', { skip: withoutKubo }, () => {
+  test('pins, the file tree and names reach more members than copies, and are served', async (t) => {
+    await using kubo = await emptyKubo()
+    const film = bytesOf(3 * MiB, 1)
+    const site = await kubo.add('welcome', '--pin-name', 'site')
+    const large = await kubo.add(film, '--pin-name', 'film', '--chunker', 'rabin')
+    await kubo.add('tiny', '--inline', '--wrap-with-directory')
+    await kubo.run('files', 'cp', `/ipfs/${await kubo.add('only in the tree', '--pin=false')}`, '/note')
+    await kubo.add('nobody needs this', '--pin=false')
+    const name = await kubo.run('key', 'gen', '--type', 'rsa', 'My Site')
+    await kubo.run('name', 'publish', '--allow-offline', '--key', 'My Site', site)
+    const before = await kubo.run('refs', 'local')
+
+    const { start } = await homesFor(t)
+    const admin = await start('admin', { ...serving, copies: 2 })
+    const request = { repo: kubo.repo }
+
+    const planned = await admin.importKubo(kubo.url, { ...request, dryRun: true })
+    assert.deepEqual([planned.copied, planned.keys.length, planned.complete], [4, 2, false])
+    assert.deepEqual([await labelsOf(admin), await Array.fromAsync(admin.ipns.list())], [[], []])
+
+    const alone = await admin.importKubo(kubo.url)
+    assert.deepEqual([alone.copied, alone.lackingCopies, kindsOf(alone)], [4, 4, ['key', 'key']])
+    assert.equal(alone.unpinnedBlocks, planned.unpinnedBlocks)
+    assert.deepEqual(await labelsOf(admin), ['film', 'kubo-files', 'site'])
+
+    for (const member of ['b', 'c']) await (await start(member, { copies: 2 })).join((await admin.invite()).line)
+    await admin.wait()
+    const moved = await admin.importKubo(kubo.url, request)
+    assert.deepEqual([moved.copied, moved.present, moved.left, moved.complete], [0, 4, [], true])
+    assert.deepEqual(await listAt({ peer: admin }), [])
+    const key = moved.keys.find((each) => each.key === 'My Site')
+    assert.deepEqual([key.name, key.value], [`/ipns/${name}`, `/ipfs/${site}`])
+    assert.match(key.note, /publish/)
+
+    assert.equal((await admin.importKubo(kubo.url, { ...request, publish: true })).copied, 4)
+    assert.equal((await admin.importKubo(kubo.url, { ...request, publish: true })).copied, 0)
+    assert.deepEqual((await kubo.run('refs', 'local')).split('\n').sort(), before.split('\n').sort())
+    await kubo.stop()
+
+    await using stranger = await strangerAt(await servedBy({ peer: admin, id: admin.identity().peerId }))
+    assert.equal(await stranger.ask(large), 4)
+    assert.ok((await buffer(admin.cat('film'))).equals(film))
+    assert.equal(await text(admin.cat('kubo-files/note')), 'only in the tree')
+    await eventually('the name is published', async () =>
+      (await Array.fromAsync(admin.ipns.list())).some((each) => each.key === 'My Site' && !each.note),
+    )
+  })
+
+  test("the command lists what stays behind, takes IPFS Cluster's terms, and exits 1 for an incomplete pin", async () => {
+    await using kubo = await emptyKubo()
+    const kept = await kubo.add('kept')
+    const expired = await kubo.add('expired')
+    const direct = await kubo.add('direct', '--pin=false')
+    await kubo.run('pin', 'add', '--recursive=false', direct)
+    const film = bytesOf(MiB, 2)
+    const broken = await kubo.add(film, '--pin-name', 'broken')
+    for (const entry of await readdir(join(kubo.repo, 'blocks'), { recursive: true, withFileTypes: true })) {
+      const path = join(entry.parentPath, entry.name)
+      if (entry.isFile() && (await readFile(path)).includes(film.subarray(-5_000))) await rm(path)
+    }
+
+    await using program = await Program.open()
+    const peer = await program.start('a')
+    const elsewhere = `${Block.of(codecs.raw, Buffer.from('elsewhere')).cid}`
+    const state = [
+      { cid: kept, name: 'from the cluster', replication_factor_max: 5, expire_at: '2999-01-01T00:00:00Z' },
+      { cid: expired, expire_at: '2001-01-01T00:00:00Z' },
+      { cid: elsewhere },
+    ]
+    await writeFile(program.path('state'), state.map((pin) => JSON.stringify(pin)).join('\r\n'))
+
+    const { code, lines, stderr } = await peer.run(
+      'import',
+      '--from-kubo',
+      kubo.url,
+      '--cluster-state',
+      program.path('state'),
+    )
+    assert.equal(code, 1, stderr)
+    assert.deepEqual(
+      lines[0].left.map(({ kind, cid }) => [kind, cid]),
+      [
+        ['incomplete', broken],
+        ['expired', expired],
+        ['direct', direct],
+        ['elsewhere', elsewhere],
+        ['key', undefined],
+      ],
+    )
+    const [pin, ...others] = (await peer.run('pin', 'ls')).lines
+    assert.deepEqual(
+      [pin.cid, pin.label, pin.copies, pin.expires.slice(0, 3), others],
+      [kept, 'from the cluster', 5, '299', []],
+    )
+
+    for (const args of [
+      ['--repo', kubo.repo],
+      ['--from-kubo', kubo.url, 'file.car'],
+      ['--from-kubo', kubo.url, '--repo', program.path('a')],
+    ])
+      assert.equal((await peer.run('import', ...args)).code, 2, args.join(' '))
+  })
+
+  test('a wrong or withheld block fails its pin alone, and an interrupted run resumes', async (t) => {
+    await using kubo = await emptyKubo()
+    const peer = await (await homesFor(t)).start('a', serving)
+    const ownCid = await addText(peer, "the cluster's own")
+    await kubo.add("the cluster's own", '--cid-version=1', '--pin=false')
+    await kubo.run('files', 'cp', `/ipfs/${ownCid}`, '/linked')
+    const tree = await kubo.run('files', 'stat', '--hash', '/')
+    const [good, garbled, cut] = [await kubo.add('good'), await kubo.add('garbled'), await kubo.add('cut')]
+
+    const faulty = await proxyTo(t, kubo, async (command, cid, body) => {
+      if (command !== 'dag/export') return body
+      if (cid === garbled) return Buffer.concat([body.subarray(0, -3), Buffer.from('xyz')])
+      if (cid !== tree) return body
+
+      const rootBytes = await buffer((await fetch(`${kubo.url}/api/v0/block/get?arg=${tree}`, { method: 'POST' })).body)
+      return await buffer(carOf([CID.parse(tree)], [Block.verify(CID.parse(tree), rootBytes)]))
+    })
+    const { left } = await peer.importKubo(faulty, { publish: true })
+    assert.deepEqual(left.flatMap(({ cid }) => cid ?? []).sort(), [garbled, tree].sort())
+    assert.deepEqual((await listAt({ peer })).map(({ cid }) => cid).sort(), [good, cut].sort())
+
+    const dying = await proxyTo(t, kubo, (command, cid, body) =>
+      command === 'dag/export' && cid === tree ? undefined : body,
+    )
+    await assert.rejects(peer.importKubo(dying), { code: 'KUBO_UNREACHED' })
+    assert.deepEqual((await peer.importKubo(kubo.url)).copied, 1)
+  })
+
+  test("a private swarm's content becomes public only with a confirmation", async (t) => {
+    await using kubo = await emptyKubo()
+    await kubo.add('for the swarm', '--pin-name', 'secret')
+    const { start } = await homesFor(t)
+    const member = await start('member')
+    const openPeer = await start('open', open)
+    const needsYes = { code: 'CONFIRMATION_NEEDED' }
+
+    // Without its repository, a node shows that it is public by the greeting of its swarm port.
+    const hiding = (hidden) =>
+      proxyTo(t, kubo, (command, _, body) => (hidden.includes(command) ? Buffer.from('{}') : body))
+    assert.deepEqual((await openPeer.importKubo(await hiding(['repo/stat']), { dryRun: true })).notes, [])
+    await assert.rejects(openPeer.importKubo(await hiding(['repo/stat', 'id'])), needsYes)
+
+    await writeFile(join(kubo.repo, 'swarm.key'), 'a key')
+    await assert.rejects(openPeer.importKubo(kubo.url), needsYes)
+    await assert.rejects(member.importKubo(kubo.url, { publish: true, repo: kubo.repo }), needsYes)
+    assert.deepEqual([await labelsOf(openPeer), await labelsOf(member)], [[], []])
+
+    await member.importKubo(kubo.url)
+    assert.equal((await openPeer.importKubo(kubo.url, { yes: true, repo: kubo.repo })).complete, true)
+    assert.deepEqual([await labelsOf(openPeer), await labelsOf(member)], [['secret'], ['secret']])
+  })
+})
