@@ -107,7 +107,6 @@ export const pinSet = (ref: string, copies: string): string => line('pin set', [
 export const pinSetAll = command('pin set', '--all', '--copies', 'N')
 export const pinRm = command('pin rm')
 export const pinRmNow = command('pin rm', '--now')
-export const dirPut = command('dir put')
 export const publish = command('publish')
 export const publishList = command('publish', '--list')
 export const unpublish = command('unpublish')

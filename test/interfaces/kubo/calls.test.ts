@@ -119,7 +119,7 @@ test('arguments can be the lines of the body', async () => {
 })
 
 test('what is left out is answered with what to use instead', async () => {
-  await assert.rejects(one('files/mkdir?arg=/a'), { status: 404, message: /potluck dir put/ })
+  await assert.rejects(one('files/mkdir?arg=/a'), { status: 404, message: /potluck folder share/ })
   await assert.rejects(one('files/stat?arg=/'), /no mutable file tree/)
   await assert.rejects(one('config/show'), /potluck config/)
   await assert.rejects(one(`pin/add?arg=${site}&recursive=false`), /pin recursively/)

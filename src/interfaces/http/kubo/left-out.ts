@@ -1,7 +1,7 @@
 // What to use instead of the commands of Kubo's RPC that potluck leaves out. Pure.
 import * as commands from '../../../advice/commands.ts'
 
-export const insteadOfFiles = `potluck has no mutable file tree: change a directory with '${commands.dirPut()}', or keep files in a folder with '${commands.folderShare()}'`
+export const insteadOfFiles = `potluck has no mutable file tree: add the whole directory again, or keep files in a folder with '${commands.folderShare()}'`
 export const insteadOfDirectPins =
   'potluck has no direct pins: pin recursively, which is the same for a block without links'
 
@@ -14,7 +14,7 @@ const alternatives = new Map(
     config: `show and change settings with '${commands.config()}'`,
     bootstrap: `use '${commands.configBootstrap()}'`,
     pubsub: "use the topics of potluck's library",
-    object: `use 'dag/get', 'dag/put' and 'files/stat', or change a directory with '${commands.dirPut()}'`,
+    object: "use 'dag/get', 'dag/put' and 'files/stat'",
     dht: "use 'routing/findprovs', 'routing/findpeer' and 'routing/provide'",
     'pin/remote': `a cluster copies its pins to its members; see '${commands.status()}'`,
     shutdown: `use '${commands.stop()}'`,
