@@ -125,7 +125,7 @@ function* protocolProbes(clients, { cids }) {
   for (const command of ['pin/ls', 'pin/ls?stream=true', 'pin/verify?verbose=true']) yield probe('kubo', command)
   for (const cid of cids) {
     yield probe('gateway', `/ipfs/${cid}`)
-    for (const command of [...Object.keys(readCommands), 'pin/ls']) yield probe('kubo', `${command}?arg=${cid}`)
+    for (const command of [...Object.keys(readCommands), 'pin/ls']) yield probe('kubo', `${command}?arg=/ipfs/${cid}`)
   }
 }
 
