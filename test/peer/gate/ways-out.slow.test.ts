@@ -202,6 +202,25 @@ test('provide makes nothing public', async () => {
   assert.equal((await owner.status(cid)).announced, false)
 })
 
+test('an IPNS key names nothing private', async () => {
+  const { cid } = await owner.add(Buffer.from('a secret behind a name'))
+  const { name: self } = await owner.names.publish(cid)
+  const { name } = await owner.ipns.create('www')
+  const refused = { code: /^(REQUEST_INVALID|REF_NOT_FOUND)$/ }
+
+  for (const ref of [cid, self, 'club/docs/deep/secret.late', 'diary/open.txt']) {
+    for (const peer of [owner, overHttp]) await assert.rejects(peer.names.publish(ref, { key: 'www' }), refused, ref)
+    assert.notEqual((await runToEnd('name', 'publish', ref, '--key', 'www')).code, 0, ref)
+  }
+
+  const secret = Buffer.concat(await Array.fromAsync(overHttp.ipns.export('www')))
+  for (const [sequence, value] of [`/ipfs/${cid}`, self].entries()) {
+    const { note } = await overHttp.ipns.import('www', Uint8Array.from(secret), { sequence, value })
+    assert.match(note, /not published/)
+    await assert.rejects(owner.names.resolve(name), { code: 'IPNS_NOT_FOUND' })
+  }
+})
+
 test('a refusal shows how to spell each meaning, and equal content is not refused', async () => {
   const { code, stderr } = await runToEnd('link', 'photos/')
   assert.equal(code, 2)

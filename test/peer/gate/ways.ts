@@ -51,7 +51,10 @@ export const others = {
     ],
     commands: ['folder recover', 'folder accept', 'folder revert', 'folder mv', 'disk add', 'disk remove', 'follow rm'],
   },
-  'publishes a CID, and no content': { routes: ['name/publish'], commands: ['name publish'] },
+  'publishes a CID, and no content; with a key, only one that is public already': {
+    routes: ['name/publish'],
+    commands: ['name publish'],
+  },
   'announces a CID that is public already': { routes: ['provide'], commands: ['provide'] },
   'lists or signs in': { routes: ['link/ls', 'publish/ls', 'ui'], commands: [] },
 }

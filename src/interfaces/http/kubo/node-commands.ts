@@ -1,13 +1,11 @@
-// The commands of Kubo's RPC about the peer itself: its identity, connections, routing, IPNS name and store.
-import { formatIpnsName, parseIpnsName, parseIpnsRef } from '../../../core/ipns-name.ts'
+// The commands of Kubo's RPC about the peer itself: its identity, connections, routing and store.
+import { formatIpnsName, parseIpnsName } from '../../../core/ipns-name.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { keyMultihashOf } from '../../../core/peer-id.ts'
-import { formatRef } from '../../../core/ref.ts'
 import type { RoutedPeer } from '../../../core/routing-index.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { version } from '../../../peer/home/version.ts'
 import { resolveIpfsPath } from '../../../peer/kubo/paths.ts'
-import { blockAt } from '../../../peer/kubo/reads.ts'
 import { provide } from '../../../peer/kubo/writes.ts'
 import { type Call, type Command, several } from './command.ts'
 
@@ -16,11 +14,6 @@ const kuboVersion = '0.40.1'
 const foundPeerEventType = 2
 const providerEventType = 4
 const directionCodes = { inbound: 1, outbound: 2 }
-
-const keyList: Command = {
-  options: 'l ipns-base',
-  one: (call) => ({ Keys: [{ Name: 'self', Id: ownName(call) }] }),
-}
 
 const repoStat: Command = {
   options: 'size-only|s human|H',
@@ -66,14 +59,6 @@ export const nodeCommands: Record<string, Command> = {
       yield* []
     },
   },
-  'name/publish': {
-    writes: true,
-    args: [1, 1],
-    options: 'key|k lifetime|t ttl resolve allow-offline quieter|Q v1compat ipns-base',
-    one: publish,
-  },
-  'key/list': keyList,
-  'key/ls': keyList,
   'repo/gc': {
     writes: true,
     options: 'quiet|q silent stream-errors',
@@ -160,31 +145,4 @@ function publicKeyOf(peer: string): string {
   const multihash = keyMultihashOf(peer)
   const isIdentity = multihash?.[0] === 0
   return isIdentity ? Buffer.from(multihash.subarray(2)).toString('base64') : ''
-}
-
-function ownName({ deps, options }: Call): string {
-  const { self } = deps.needOnline().host.network
-  return options.only('ipns-base', 'base36', 'b58mh') === 'b58mh' ? self : formatIpnsName(self)
-}
-
-async function publish(call: Call): Promise<object> {
-  const { deps, options, args, signal } = call
-  const { self } = deps.needOnline().host.network
-  const name = ownName(call)
-  const path = args[0]!
-
-  // `only` and `onlyFlag` throw if an option has a value other than those listed.
-  options.only('key', 'self', self, formatIpnsName(self))
-  options.onlyFlag('v1compat', true)
-  const ttlMs = options.durationMs('ttl')
-  const lifetimeMs = options.durationMs('lifetime')
-
-  // `parseIpnsRef` also validates the name.
-  const isName = path.startsWith('/ipns/') && parseIpnsRef(path)
-  const ref = isName ? path : formatRef(await resolveIpfsPath(call, path))
-  const mustResolve = options.flag('resolve') ?? true
-  if (mustResolve) await blockAt(call, path)
-
-  const { value } = await deps.peer.names.publish(ref, { lifetimeMs, ttlMs, signal })
-  return { Name: name, Value: value }
 }

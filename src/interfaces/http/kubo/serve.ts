@@ -9,6 +9,7 @@ import { rpcLimits } from '../../../peer/kubo/limits.ts'
 import { bodyOf, type ForeignCall, invalid, type Protocol, readAll, sendJson } from '../foreign-call.ts'
 import { drained } from '../replies.ts'
 import type { Call, Command } from './command.ts'
+import { keyCommands } from './key-commands.ts'
 import { alternativeTo } from './left-out.ts'
 import { partsOf } from './multipart.ts'
 import { nodeCommands } from './node-commands.ts'
@@ -23,7 +24,14 @@ import { writeCommands } from './write-commands.ts'
 const networkCommands = /^(swarm|routing)\/|^name\/publish$/
 
 const commands = new Map(
-  Object.entries({ ...readCommands, ...resolveCommands, ...writeCommands, ...pinCommands, ...nodeCommands }),
+  Object.entries({
+    ...readCommands,
+    ...resolveCommands,
+    ...writeCommands,
+    ...pinCommands,
+    ...nodeCommands,
+    ...keyCommands,
+  }),
 )
 
 /** HTTP statuses by error code. All other errors get 500, as in Kubo. */
