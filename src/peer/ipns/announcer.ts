@@ -11,6 +11,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht } from '../../core/ports.ts'
 import { routingTimes } from '../../network/routing/limits.ts'
+import { untilWoken } from '../publishing/copy-worker.ts'
 import { ipnsLimits, ipnsTimes } from './limits.ts'
 
 export type PublicDht = Pick<Dht, 'size' | 'putValue' | 'getValues' | 'watch'>
@@ -107,7 +108,7 @@ export class NameAnnouncer extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    if (!this.#dht || this.#shown.size === 0) return { next: 'never' }
+    if (!this.#dht || this.#shown.size === 0) return untilWoken
     if (this.#dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs }
 
     if (this.#haveServersChanged) {

@@ -2,6 +2,7 @@
 // keys for new admins. On a machine in the open network it gives the announcer the records that may be public.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { useFallback } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { publicationKey, publicationPrefix } from '../../content/pins/pin.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
@@ -12,10 +13,11 @@ import { type IpnsRecord, verifyIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Signer } from '../../core/ports.ts'
 import { hasRecords } from '../node/membership.ts'
+import { untilWoken } from '../publishing/copy-worker.ts'
 import type { NameAnnouncer } from './announcer.ts'
 import type { KeyStore } from './key-store.ts'
 import { ipnsTimes } from './limits.ts'
-import { readersOf, renewalDueMs, type StoredKey } from './record.ts'
+import { readersOf, renewalDueMs, type SignedValue, type StoredKey } from './record.ts'
 
 interface KeeperDeps {
   store: KeyStore
@@ -84,7 +86,7 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { store, clock } = this.#deps
-    if (this.#watches.length === 0) return { next: 'never' }
+    if (this.#watches.length === 0) return untilWoken
 
     if (clock.monotonicMs() >= this.#listingDueMs) await this.#list({ signal })
     if (store.components.isAlone) for (const name of this.#withheld) this.#changed.add(name)
@@ -130,11 +132,9 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
 
   /** The key's IPNS record, if it is valid and may be public. */
   async publicRecordOf({ name, signed }: StoredKey, options: Abortable): Promise<IpnsRecord | undefined> {
-    const { store, signer, clock } = this.#deps
-    if (!signed || signed.validUntilMs <= clock.nowMs()) return undefined
-    if (!acceptPartial(await store.mayBePublic(signed, options))) return undefined
+    if (!signed || !acceptPartial(await this.#deps.store.mayBePublic(signed, options))) return undefined
 
-    return await verifyIpnsRecord(signed.record, name, { signer, nowMs: clock.nowMs() })
+    return await this.#verified(name, signed)
   }
 
   [Symbol.dispose](): void {
@@ -186,21 +186,28 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
   }
 
   async #adopt(key: StoredKey, options: Abortable): Promise<void> {
-    const { store, announcer, signer, clock } = this.#deps
+    const { store, announcer } = this.#deps
     const { name, signed } = key
     this.#keys.set(name, key)
-    if (!announcer.dht || !signed || signed.validUntilMs <= clock.nowMs()) return
+    if (!announcer.dht || !signed) return
 
     const mayBePublic = await store.mayBePublic(signed, options)
     if (mayBePublic instanceof Inconclusive) return this.#listAfter(ipnsTimes.retryMs)
 
-    if (mayBePublic) {
-      this.#withheld.delete(name)
-      announcer.show(name, await verifyIpnsRecord(signed.record, name, { signer, nowMs: clock.nowMs() }))
-    } else {
+    if (!mayBePublic) {
       this.#withheld.add(name)
-      announcer.hide(name)
+      return announcer.hide(name)
     }
+
+    this.#withheld.delete(name)
+    const record = await this.#verified(name, signed)
+    if (record) announcer.show(name, record)
+  }
+
+  /** Undefined for an expired or invalid record, which must not hold up the other names. An admin signs it again. */
+  #verified(name: PeerId, { record }: SignedValue): Promise<IpnsRecord | undefined> {
+    const { signer, clock } = this.#deps
+    return verifyIpnsRecord(record, name, { signer, nowMs: clock.nowMs() }).catch(useFallback)
   }
 
   #forget(name: PeerId): void {
