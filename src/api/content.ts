@@ -39,6 +39,11 @@ const bounded = {
   maxSize: optional(quantity('size', 'fail once the blocks have proved larger than this, whatever size they claim')),
 }
 
+/** The option that makes a member of a cluster fetch from strangers. */
+export const fromPublic = {
+  public: optional(flag('in a cluster: fetch from the open network, through `public.bootstrap`; it publishes nothing')),
+}
+
 /** The options of every operation that pins content. */
 export const pinning = {
   ...keeping,
@@ -157,6 +162,7 @@ export const contentOperations = {
       password: optional(text('the password of a ticket')),
       follow: optional(flag('with a ticket: keep the directory current from now on')),
       ...bounded,
+      ...fromPublic,
     },
     result: getResult,
   }),

@@ -2,7 +2,7 @@
 // eventually deletes the blocks that no pin, folder or running operation needs.
 
 import type { PeerId } from '../core/peer.ts'
-import { byRef, copiesReport, pinning } from './content.ts'
+import { byRef, copiesReport, fromPublic, pinning } from './content.ts'
 import { endingKeys } from './keys.ts'
 import { allowPartial } from './listing.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
@@ -192,7 +192,7 @@ export const pinOperations = {
     summary: 'Fetch and pin content',
     allows: 'write',
     positional: byRef,
-    options: pinning,
+    options: { ...pinning, ...fromPublic },
     result: pin,
   }),
   pinSet: operation({

@@ -12,6 +12,11 @@ export const pinFlags: [flag: string, explain: string][] = [
   maxSizeFlag,
 ]
 
+export const publicFlag: [flag: string, explain: string] = [
+  '--public',
+  'in a cluster: fetch from the open network, whose peers learn the CID; it publishes nothing',
+]
+
 /** `count` is the number of arguments that the command pins. Throws REQUEST_INVALID, SIZE_INVALID and TIME_INVALID. */
 export function pinOptionsOf(flags: Record<string, unknown>, output: Output, count = 1): PinningOptions {
   return {

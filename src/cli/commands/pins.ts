@@ -11,7 +11,7 @@ import { agrees, hasTerminal } from '../agree.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
-import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
+import { pinFlags, pinOptionsOf, publicFlag } from '../pin-flags.ts'
 import { copiesText, keepOptions, pinLine, pinValue, removedLine, verbosePinLine } from '../pin-text.ts'
 
 export const registerPins: Register = (parent) => {
@@ -21,7 +21,7 @@ export const registerPins: Register = (parent) => {
     name: 'add',
     args: '<ref...>',
     summary: 'fetch content, announce it and replicate it in the cluster',
-    flags: pinFlags,
+    flags: [...pinFlags, publicFlag],
     examples: [
       'potluck pin add bafy…',
       'potluck pin add bafy… --copies 3 --wait 2     return when two members hold it',
@@ -29,7 +29,7 @@ export const registerPins: Register = (parent) => {
     ],
     async action(context, refs, flags) {
       const { output, signal } = context
-      const pinOptions = pinOptionsOf(flags, output, refs.length)
+      const pinOptions = { ...pinOptionsOf(flags, output, refs.length), public: flags.public as true | undefined }
 
       await using peer = await context.runningPeer()
       for (const ref of refs) {

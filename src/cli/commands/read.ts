@@ -9,6 +9,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import type { Context } from '../context.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { publicFlag } from '../pin-flags.ts'
 import { maxSizeFlag, maxSizeOf } from '../pin-text.ts'
 import { targetAt, writeToStream } from '../target.ts'
 import { reportGot } from './got-text.ts'
@@ -36,6 +37,7 @@ const registerGet: Register = (parent) =>
       ['--preserve-mode', "restore the permissions stored by 'add --preserve-mode'"],
       ['--preserve-mtime', "restore the modification times stored by 'add --preserve-mtime'"],
       maxSizeFlag,
+      publicFlag,
       ['--password', 'with a ticket: read its password from a prompt or the first line of piped stdin'],
       ['--follow', 'with a ticket: keep the directory current; without a running peer, until interrupted'],
     ],
@@ -66,6 +68,8 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
       'REQUEST_INVALID',
       "--max-size needs a file or directory as output; 'cat --length' limits a stream",
     )
+  if (target !== 'place' && flags.public)
+    throw new NodeError('REQUEST_INVALID', '--public needs a file or directory as output')
 
   await using peer = await context.readingPeer('get')
   if (target !== 'place') {
@@ -77,7 +81,7 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
 
   const options = { output: resolve(path), ...writeOptionsOf(flags), ...limit, signal, onProgress: output.progress }
   const got = await peer.get(ref, options).finally(() => {
-    if (signal.aborted && process.stderr.isTTY)
+    if (signal.aborted && process.stderr.isTTY && !flags.public)
       output.say('the data fetched so far is kept; run the same command to resume')
   })
   await reportGot(output, got)
@@ -86,6 +90,7 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
 function writeOptionsOf(flags: Record<string, unknown>) {
   return {
     overwrite: flags.overwrite === true,
+    ...(flags.public === true && { public: true }),
     ...(flags.delete === true && { delete: true }),
     preserveMode: flags.preserveMode === true,
     preserveMtime: flags.preserveMtime === true,

@@ -1,21 +1,10 @@
-// Fetches content from the origins of a Pinning Service API request: the peers that the client says have it. A private
-// cluster uses a separate, outbound-only host for this. Its Bitswap answers from an empty store, so it serves none of
-// the cluster's content.
+// Fetches content from the origins of a Pinning Service API request: the peers that the client says have it.
 
 import type { CID } from 'multiformats/cid'
-import { Scope } from '../../base/scope.ts'
-import { openMemoryStore } from '../../content/store/memory.ts'
-import { MemoryDisk } from '../../content/store/memory-disk.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Lease } from '../../core/ports.ts'
-import { Bitswap } from '../../network/exchange/bitswap.ts'
-import { Crowd } from '../../network/exchange/crowd/crowd.ts'
-import { Exchange } from '../../network/exchange/exchange.ts'
-import { newMemoryBudgets } from '../../network/exchange/memory-budgets.ts'
-import { Pacing } from '../../network/exchange/pacing.ts'
-import { newThrottles, throttledNetwork } from '../../network/exchange/throttled-network.ts'
 import { bareAddress, isAddress, parseAddress, peerOfAddress } from '../../network/p2p/addresses.ts'
-import { openOutboundHost } from '../../network/p2p/outbound.ts'
+import { fetchAndCopyIn, openOrigins } from '../outside/outside.ts'
 import type { RpcDeps } from './deps.ts'
 
 /** Matches a multiaddr such as `/ip4/192.0.2.1/tcp/4001/p2p/PEER_ID`. */
@@ -36,36 +25,11 @@ export function peersAt(origins: readonly string[]): PeerInfo[] {
 
 /** Brings a DAG into the store from peers outside the cluster. */
 export async function fetchFromOutside(
-  { store, linksOf, clock, random, log, peer }: RpcDeps,
+  { home, store, linksOf, clock, random, log, peer }: RpcDeps,
   { root, lease, origins, signal }: { root: CID; lease: Lease; origins: PeerInfo[]; signal: AbortSignal },
 ): Promise<void> {
-  await using host = await openOutboundHost({ clock, random, log })
-  const throttles = newThrottles(clock, { download: peer.settings['limit.download'] })
-  const networkDeps = { ...throttles, network: throttledNetwork(host.network, throttles), clock, log }
+  await using outside = await openOrigins({ home, linksOf, clock, random, log, settings: peer.settings }, origins)
+  await using content = await outside.contentOf(root, { signal })
 
-  await using emptyStore = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
-  await using bitswap = await Bitswap.open({
-    ...networkDeps,
-    store: emptyStore,
-    held: newMemoryBudgets(),
-    onSent: () => {},
-  })
-
-  // The exchange writes to the real store, and its only providers are the origins.
-  const findProviders = async function* () {
-    for (const origin of origins) yield { ...origin, via: 'peers' as const }
-  }
-  using crowd = new Crowd(clock, store)
-  const exchangeDeps = {
-    ...networkDeps,
-    crowd,
-    store,
-    linksOf,
-    findProviders,
-    pacing: new Pacing(networkDeps, { bytesPerSecond: undefined }),
-  }
-  const exchange = new Exchange(exchangeDeps, bitswap, { bytesSent: 0, bytesReceived: 0, heldBytes: 0 }, new Scope())
-
-  await using session = exchange.session(root, lease, { hints: origins, signal })
-  await session.fetchDag(root, { signal })
+  await fetchAndCopyIn(content, root, { store, lease, signal })
 }

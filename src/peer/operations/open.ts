@@ -2,6 +2,7 @@
 // peer, the network. The real implementations of the ports are chosen here.
 
 import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import type { Peer } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -25,7 +26,7 @@ import { type Config, mergeConfig, readSettings } from '../home/config.ts'
 import { withDiskDefaults } from '../home/config-disks.ts'
 import { settingWarning } from '../home/config-warnings.ts'
 import { noteNewCatalog } from '../home/copied.ts'
-import type { Home } from '../home/home.ts'
+import { type Home, outsideStores } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
 import { runningPeerOf } from '../http-client/running-peer.ts'
@@ -84,6 +85,7 @@ export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
   scope.defer(home.guard(() => store.requireHome()))
   if (oldCatalog) await noteNewCatalog({ home, store }, oldCatalog).catch(logged(log, 'note the new catalog'))
   await finishChange({ home, store })
+  await rm(home.at(outsideStores), { recursive: true, force: true }).catch(logged(log, 'delete unfinished fetches'))
 
   const config = await readConfig({ home, store, log, output }, flags)
   if (secrets) await adoptSecret({ home, store }, secrets, config)

@@ -23,6 +23,7 @@ import type { Passing } from '../../../core/ports.ts'
 import { fetchingAndWriting } from '../../../core/progress.ts'
 import { lastName } from '../../../core/ref.ts'
 import { requireNoMount } from '../../mounts/places.ts'
+import { readAsAsked } from '../../outside/public-reading.ts'
 import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
 import { type Source, writeContent } from '../content.ts'
@@ -89,7 +90,8 @@ function importCar(deps: Deps, car: AsyncIterable<Uint8Array>, options: ImportOp
   })
 }
 
-async function get({ ports, state, reading, tickets }: Deps, ref: string, given: GetOptions): Promise<Got> {
+async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
+  const { ports, state, tickets } = deps
   const { store, environment, clock, random } = ports
   const requirePlace = (path: string): Promise<void> =>
     requireNoMount({ store, environment }, path, 'write it elsewhere and copy it in')
@@ -100,13 +102,13 @@ async function get({ ports, state, reading, tickets }: Deps, ref: string, given:
   const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
   const table = store.table('written')
 
-  return await reading.run(ref, 'get', options, async (content, resolved, signal) => {
+  return await readAsAsked(deps, ref, 'get', options, async (content, resolved, signal) => {
     const keepsAttributes = options.preserveMode || options.preserveMtime
     const folders = keepsAttributes ? state.online()?.folders : undefined
     const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
 
-    // For private content, do not record where its blocks are in the written files, or they would be served to peers.
-    const pieces = resolved.space ? undefined : ports.pieces
+    // Record where the blocks are in the written files only if they may be served to peers.
+    const pieces = resolved.space || resolved.isOutside ? undefined : ports.pieces
     const writeOptions = { ...options, name: lastName(ref), requirePlace, attributesAt, signal }
 
     return await writeContent(content, resolved, { table, pieces, clock, random }, writeOptions)

@@ -21,7 +21,7 @@ export interface PinMethods extends Pick<Peer, 'pinSet' | 'pinRemove' | 'pinRest
 }
 
 export function pinMethods({ ports, state, operations, reading, replacements, thumbnails, monitor }: Deps): PinMethods {
-  const { store, environment, linksOf } = ports
+  const { store, environment } = ports
   const { online, needMember, needFolders, pinning } = state
   const { pinRemove, pinRestore, pinList } = peerTrash({ operations, reading, pinning, online })
   const orphanTurns = new Turns()
@@ -29,8 +29,7 @@ export function pinMethods({ ports, state, operations, reading, replacements, th
   return {
     pinAdd: (ref, options = {}) =>
       operations.run(options, (signal) => {
-        const collectSoon = () => online()?.collectSoon()
-        const deps = { loose: store.loose, linksOf, reading, pinning: pinning(), collectSoon }
+        const deps = { ports, state, operations, reading }
         // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
         return replacements.around({ ...options, signal }, (pinOptions) => pinRef(deps, ref, pinOptions))
       }),
