@@ -18,13 +18,14 @@ const localOperations = [
   ...['peers', 'connect', 'members', 'machines', 'invite', 'friendPreview', 'join', 'joinPreview', 'leave'],
   ...['forget', 'recover', 'role', 'rotate', 'names.policy', 'names.publish'],
   ...['ipns.create', 'ipns.import', 'ipns.export', 'ipns.list', 'ipns.remove'],
-  ...['send', 'sendTo', 'follows', 'publish', 'publishList', 'unpublish', 'provide'],
+  ...['send', 'sendTo', 'follows', 'publish', 'publishList', 'unpublish', 'provide', 'importKubo'],
 ]
 
 /** The options of offered operations that stay local, each with a valid value. */
 const localOptions = {
   add: { reference: true, hidden: true, ignore: 'a', preserveMode: true, preserveMtime: true },
   stat: { offline: true },
+  'pin/add': { public: true },
   'pin/set': { lower: true },
   'pin/rm': { now: true },
   status: { preview: 'leave' },

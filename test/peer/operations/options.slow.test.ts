@@ -237,6 +237,15 @@ const rows = {
     await notedForStream(context, { reference: true })
   },
 
+  async 'pinAdd public'({ peer, isOpen }) {
+    // An open peer fetches from the open network anyway.
+    const { cid } = await open.add(text(), { pin: false })
+    if (!isOpen) await peer.config('public.bootstrap', open.identity().addresses)
+
+    await peer.pinAdd(cid, { public: true })
+    assert.ok(await pinOf(peer, cid))
+  },
+
   'pinSet copies': onMember(setAll, async ({ peer }) => {
     const cid = await pinned(peer)
     await peer.pinSet(cid, { copies: 4 })

@@ -166,6 +166,7 @@ const rows: Record<string, Row> = {
   'follows.remove': ['all', ({ machine }) => [machine.at('none')], 'REF_NOT_FOUND'],
   publish: ['admins', () => ['none'], 'REF_NOT_FOUND'],
   publishList: ['listed'],
+  importKubo: ['members', () => ['none'], 'REQUEST_INVALID'],
   provide: ['members', ref, 'NOT_PROVIDED'],
   unpublish: ['admins', ref, 'REF_NOT_FOUND'],
   'links.remove': ['members', () => ['none'], 'REF_NOT_FOUND'],
