@@ -119,8 +119,12 @@ export class ServedCopies {
   /** Reserves room for the rest of a DAG, until the returned function is called. Throws NO_ROOM. */
   async #reserve(cid: CID, storedBytes: number, signal: AbortSignal): Promise<() => void> {
     const { online, config, store, index } = this.#deps
-    const pin = await online.components.pins.status(cid, { signal })
-    const neededBytes = Math.max(0, (pin?.size ?? 0) - storedBytes)
+    const { pins, members } = online.components
+    const pin = await pins.status(cid, { signal })
+
+    // A walk finds no block below a missing one, though this member may hold many of them for the pin.
+    const heldBytes = pin?.places?.find(({ peerId }) => peerId === members.self)?.bytes ?? 0
+    const neededBytes = Math.max(0, (pin?.size ?? 0) - Math.max(storedBytes, heldBytes))
     const needed = formatSize(neededBytes)
 
     const spareBytes = spareOf(await blockSpace(this.#deps))

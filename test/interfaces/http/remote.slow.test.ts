@@ -18,7 +18,7 @@ const localOperations = [
   ...['peers', 'connect', 'members', 'machines', 'invite', 'friendPreview', 'join', 'joinPreview', 'leave'],
   ...['forget', 'recover', 'role', 'rotate', 'names.policy', 'names.publish'],
   ...['ipns.create', 'ipns.import', 'ipns.export', 'ipns.list', 'ipns.remove'],
-  ...['send', 'sendTo', 'follows', 'publish', 'publishList', 'unpublish', 'provide', 'importKubo'],
+  ...['send', 'sendTo', 'follows', 'publish', 'publishAll', 'publishList', 'unpublish', 'provide', 'importKubo'],
 ]
 
 /** The options of offered operations that stay local, each with a valid value. */

@@ -29,7 +29,13 @@ function write(files) {
 
 const home = at('with-home/home')
 const local = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
-const owner = await createPeer({ ...local, home, api: '127.0.0.1:0', gateway: '127.0.0.1:0' })
+const owner = await createPeer({
+  ...local,
+  home,
+  api: '127.0.0.1:0',
+  gateway: '127.0.0.1:0',
+  'public.gateway': '127.0.0.1:0',
+})
 const hub = await invited(owner, { hub: true }, { hub: true })
 await hub.config('hub.links', 'true')
 await owner.connect(hub.identity().addresses[0])
@@ -108,15 +114,27 @@ async function callMethod(peer, way, argument, uploadTicket) {
 
   const first = takesRefs(way) || argument.startsWith('/') ? argument : join(process.cwd(), argument)
   const options = { ...way.options, ...(takesRefs(way) && { cwd: process.cwd() }) }
-  const answer = method(first, ...(uploadTicket ? [uploadTicket] : []), options)
+  const answer = method(way.takesMany ? [first] : first, ...(uploadTicket ? [uploadTicket] : []), options)
   if (operation.gives === 'one') return { result: await answer }
+
+  if (way.takesMany) {
+    const [{ published, error }] = await Array.fromAsync(answer)
+    if (error) throw error
+    return { result: published }
+  }
 
   const results = answer[Symbol.asyncIterator]()
   return { result: (await results.next()).value, end: () => results.return() }
 }
 
 async function runCommand(way, argument, uploadTicket) {
-  const args = [way.command, argument, ...way.flags, ...(uploadTicket ? [uploadTicket] : [])]
+  const args = [
+    way.command,
+    argument,
+    ...(way.takesMany ? [argument] : []),
+    ...way.flags,
+    ...(uploadTicket ? [uploadTicket] : []),
+  ]
   const child = program.spawn(['--home', home, '--json', ...args])
   const stderr = Array.fromAsync(child.stderr)
 
@@ -126,7 +144,7 @@ async function runCommand(way, argument, uploadTicket) {
     String(Buffer.concat(await stderr))
       .trim()
       .split('\n')
-      .at(-1),
+      .at(way.takesMany ? -2 : -1),
   ).error
 }
 
@@ -148,11 +166,11 @@ async function received(call, way, argument) {
   if (!result) return undefined
 
   try {
-    if (way.kind === 'public') return await textOfRef(result.cid)
     if (way.kind === 'upload') return await textOfRef(inbox)
 
     const output = at(`got-${count}`)
     if (way.kind === 'browser') await unzip(result.url, output)
+    else if (way.kind === 'public') await unzip(`${result.gateways[0]}/ipfs/${result.cid}?format=zip`, output)
     else await fetchTo(output, result.ticket)
     return textOfDirectory(output)
   } finally {
@@ -180,7 +198,7 @@ const textOf = (name, bytes) => `${name}: ${bytes}`
 
 for (const [caller, call] of Object.entries(callers))
   for (const way of ways)
-    test(`${[way.command, ...way.flags].join(' ')} from the ${caller} keeps in what must stay`, async () => {
+    test(`${[way.takesMany ? way.route : way.command, ...way.flags].join(' ')} from the ${caller} keeps in what must stay`, async () => {
       for (const { what, argument, passes } of things) {
         const text = await received(call, way, argument)
 
@@ -188,6 +206,33 @@ for (const [caller, call] of Object.entries(callers))
         assert.equal(text?.includes('open.txt: open'), passes(way) || undefined, what)
       }
     })
+
+test('the public gateway gives nothing that is not published, even with the token', async () => {
+  const { publicGateway } = await owner.status()
+  const { token } = JSON.parse(readFileSync(join(home, 'api.json'), 'utf8'))
+  const headers = { authorization: `Bearer ${token}` }
+
+  const pin = await owner.add(Buffer.from('a secret pin'), { label: 'secret-pin' })
+  const files = await Promise.all(['diary/open.txt', 'diary', 'photos/secret.jpg'].map((ref) => owner.stat(ref)))
+  const link = new URL((await owner.links.create('diary')).url).pathname
+  const paths = [...[pin, ...files].map(({ cid }) => `/ipfs/${cid}`), '/name/diary/open.txt', '/name/secret-pin', link]
+
+  for (const path of paths) assert.equal((await fetch(publicGateway + path, { headers })).status, 404, path)
+})
+
+test('publish asks once for many REFs, and publishes the others if one fails', async () => {
+  const cids = await Promise.all(['one', 'two'].map(async (text) => (await owner.add(Buffer.from(text))).cid))
+  const publishedOfThem = async () =>
+    (await Array.fromAsync(owner.publishList())).filter(({ cid }) => cids.includes(cid))
+
+  assert.match(await inTerminal('n', 'publish', ...cids), /Publish these 2\? \[y\/N\].*nothing was published/s)
+  assert.deepEqual(await publishedOfThem(), [])
+
+  const output = await inTerminal('y', 'publish', cids[0], 'diary', cids[1])
+  assert.match(output, /diary.*private folder.*Publish these 2\?.*1 of 3 could not be published/s)
+  assert.equal((await publishedOfThem()).length, 2)
+  assert.equal((await runToEnd('publish', cids[0], 'diary')).code, 1)
+})
 
 test('provide makes nothing public', async () => {
   const { cid } = await owner.add(Buffer.from('a secret pin'))

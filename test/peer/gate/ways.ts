@@ -9,11 +9,12 @@ export const ways = [
   { route: 'send', command: 'send', kind: 'send', options: {}, flags: [] },
   { route: 'send/to', command: 'send', kind: 'upload', options: {}, flags: ['--to'] },
   { route: 'publish', command: 'publish', kind: 'public', options: {}, flags: [] },
+  { route: 'publish/all', command: 'publish', kind: 'public', options: {}, flags: [], takesMany: true },
 ]
 
 /** The options and flags of those ways that do not change which content leaves. An upload link shows nothing. */
 export const neutral = {
-  options: ['cwd', 'expiresMs', 'password', 'name', 'upload', 'maxSize', 'dryRun', 'ifCid'],
+  options: ['cwd', 'expiresMs', 'password', 'name', 'upload', 'maxSize', 'dryRun', 'ifCid', 'ifCids'],
   flags: ['--expires', '--password', '--name', '--upload', '--max-size', '--listen', '--rendezvous', '--list', '--yes'],
 }
 

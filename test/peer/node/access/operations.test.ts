@@ -165,6 +165,7 @@ const rows: Record<string, Row> = {
   'follows.list': ['all'],
   'follows.remove': ['all', ({ machine }) => [machine.at('none')], 'REF_NOT_FOUND'],
   publish: ['admins', () => ['none'], 'REF_NOT_FOUND'],
+  publishAll: ['admins', () => [['none']]],
   publishList: ['listed'],
   importKubo: ['members', () => ['none'], 'REQUEST_INVALID'],
   provide: ['members', ref, 'NOT_PROVIDED'],
