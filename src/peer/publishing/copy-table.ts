@@ -74,6 +74,12 @@ export class CopyTable {
     if (row) this.#queue(id, row)
   }
 
+  /** Queues a copy that has met an obstacle, and forgets that obstacle, so that only the new result is reported. */
+  retry(id: string): void {
+    const row = this.get(id)
+    if (row?.obstacle) this.#queue(id, { ...row, obstacle: undefined })
+  }
+
   /** Records the result of an attempt. A copy that has been released loses its row. */
   finish(id: string, obstacle: Obstacle | undefined): void {
     const row = this.get(id)

@@ -116,7 +116,7 @@ export class PublicServer implements Worker, AsyncDisposable {
   /** The records of these CIDs have just been written. A copy that has failed is also tried again at once. */
   readAgain(cids: readonly CID[]): void {
     this.#follower?.readAgain(cids)
-    for (const id of cids.map(copyIdOf)) if (this.#table.get(id)?.obstacle) this.#table.recheck(id)
+    for (const cid of cids) this.#table.retry(copyIdOf(cid))
   }
 
   report(cids: readonly CID[]): Report {

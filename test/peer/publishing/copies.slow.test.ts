@@ -75,7 +75,7 @@ test('a member without room says so, and serves once it has room', async (t) => 
   await eventually('the disk is named', async () => /its disk has no room/.test((await jobProblems(edge))[0]?.message))
 
   space.mock.restore()
-  await anna.peer.publish(large.cid)
+  assert.equal((await anna.peer.publish(large.cid)).servers.length, 2)
   await using stranger = await strangerAt(await servedBy(edge))
   assert.equal(await stranger.ask(large.cid), 4)
   await eventually('the problem has ended', async () => (await jobProblems(edge)).length === 0)
