@@ -43,6 +43,14 @@ for (const commit of releases)
       for (const peer of [anna, ben, carl]) await until('all members are seen', () => seesAll(peer))
     })
 
+    test('older members store an IPNS key without trouble', async () => {
+      const { name } = fine(await ben!.run('ipns', 'create', 'www'))
+      await until('all store it', async () => fine(await ben!.run('ipns', 'ls')).copies === 3)
+
+      for (const peer of [anna!, carl!]) assert.deepEqual((await peer.run('name', 'ls')).lines, [])
+      assert.equal(fine(await ben!.run('ipns', 'rm', 'www')).name, name)
+    })
+
     test('content is found and fetched each way, and all hold what is added', async () => {
       for (const [from, to] of [
         [anna!, ben!],

@@ -84,6 +84,8 @@ function callOf({ positional, body }: Operation, given: unknown[]): Call {
 }
 
 function isOptions(value: unknown): boolean {
+  if (value instanceof Uint8Array) return false
+
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(Symbol.asyncIterator in value)
 }
 

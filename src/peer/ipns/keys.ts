@@ -26,7 +26,7 @@ import { findKey, labelOf, requireFreeLabel, requireValue } from './arguments.ts
 import { KeyStore, type ListedKey } from './key-store.ts'
 import { ipnsLimits, ipnsTimes } from './limits.ts'
 import type { PublicNames } from './public-names.ts'
-import { type KeyState, nextSequence, readersOf, type StoredKey } from './record.ts'
+import { type KeyState, nextSequence, readersOf, type SignedValue, type StoredKey } from './record.ts'
 
 interface IpnsKeysDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
   operations: Operations
@@ -35,8 +35,8 @@ interface IpnsKeysDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
 }
 
 export interface KeyPublishOptions extends PublishOptions {
-  /** Resolves the user's REF to the value. It is called once the key is known. */
-  valueFor(name: PeerId): Promise<string>
+  /** Resolves the user's REF to values, of which the first that may be public is used. */
+  valuesFor(name: PeerId): AsyncIterable<string>
 }
 
 export class IpnsKeys {
@@ -150,22 +150,15 @@ export class IpnsKeys {
 
     const listed = findKey(await this.#adminStore().list({ signal }), given)
     const { name } = listed
-    const value = await options.valueFor(name)
+    const target = await firstPublic(this.#store(), options.valuesFor(name), { signal })
 
     const bytes = await this.#change({ signal }, async (store, signal) => {
-      const terms = { value, lifetimeMs, ttlMs, awaitsTarget: !store.components.isAlone }
-      if (!requireConclusive(await store.mayBePublic(terms, { signal })))
-        throw new NodeError(
-          'REQUEST_INVALID',
-          `the name of a key is public, but ${whyPrivate(store.components, value)}`,
-        )
-
       // Another program may have used the key, with numbers that the clock has not reached.
       const publicSequence = await publicNames.publicSequenceOf(name, { signal })
 
       const { found, stored, secret } = await openLatest(store, listed, { signal })
       const sequence = nextSequence([stored.sequence, publicSequence], clock.nowMs())
-      const signed = await store.sign(secret, terms, sequence)
+      const signed = await store.sign(secret, { ...target, lifetimeMs, ttlMs }, sequence)
       await store.write(secret, { ...stored, sequence, signed }, found, { signal })
       return signed.record
     })
@@ -211,6 +204,23 @@ export class IpnsKeys {
 
     return store
   }
+}
+
+async function firstPublic(
+  store: KeyStore,
+  values: AsyncIterable<string>,
+  options: Abortable,
+): Promise<Pick<SignedValue, 'value' | 'awaitsTarget'>> {
+  for await (const value of values) {
+    const target = { value, awaitsTarget: !store.components.isAlone }
+    if (requireConclusive(await store.mayBePublic(target, options))) return target
+  }
+
+  const advice = `run '${commands.publish('REF')}' first, and give the CID that it prints`
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `the name of a key is public, so it can point only at published content: ${advice}`,
+  )
 }
 
 function requireRoom(all: readonly StoredKey[], label: string): void {

@@ -44,6 +44,7 @@ const comparisons = {
   'names.watch': { facts: each('name'), options: { initial: true }, count: names.length },
   'names.resolve': { facts: ({ value }) => value },
   'ipns.watch': { facts: each('value'), count: 1 },
+  'ipns.list': { facts: each('name') },
   'folders.list': { facts: each('name') },
   'folders.status': { facts: (all) => all.map(({ name, files, size, keepMs }) => [name, files, size, keepMs]) },
   'overview.activity': { facts: (all) => all.filter(({ about }) => about === 'content') },
@@ -149,6 +150,7 @@ async function fill(machines) {
   const { cid: record } = await peer.dag.put(contentOf('{"a":1}'))
   await peer.names.set('record', record)
   await machines.at(-1).peer.names.publish(record)
+  await peer.ipns.create('www')
 
   const keys = []
   for (const name of ['one', 'two', 'three']) keys.push(await peer.keys.create(name))

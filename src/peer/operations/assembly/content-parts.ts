@@ -35,7 +35,16 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
   const publicNames = new PublicNames({ follow, needOnline, activity: activities.cluster, clock, random, log })
   const keys = new IpnsKeys({ operations, needOnline, publicNames, clock, random })
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
-  const names = peerNames({ operations, keys, isOpen, follow, needOnline: () => needOnline().components, clock, log })
+  const names = peerNames({
+    operations,
+    keys,
+    reading,
+    isOpen,
+    follow,
+    needOnline: () => needOnline().components,
+    clock,
+    log,
+  })
   const ipns = peerIpns({ operations, keys, follow, needOnline, clock, log })
 
   const unpinned = new UnpinnedBlocks({ store, environment, operations, capacity: () => config().capacity })
