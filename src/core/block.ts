@@ -30,6 +30,8 @@ export class CoreError extends CodedError<CoreErrorCode> {}
 
 /** Multicodec numbers of the formats that are read here; plain CBOR and JSON have no links. */
 export const codecs = { cbor: 0x51, raw: 0x55, dagPb: 0x70, dagCbor: 0x71, dagJson: 0x0129, json: 0x0200 } as const
+/** Signed or encrypted CBOR. Its blocks can be stored, but they are not converted and their links are not followed. */
+export const dagJoseCodec = 0x85
 
 export const sha256Code = 0x12
 /**

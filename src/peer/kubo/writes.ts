@@ -6,8 +6,11 @@ import { discardingWriter } from '../../content/files/add/add.ts'
 import { addUpload, type UploadEntry, type UploadOptions } from '../../content/files/add/upload.ts'
 import { importCar } from '../../content/files/read/car.ts'
 import { unixfsV0 } from '../../content/files/unixfs/profiles.ts'
+import { transcode } from '../../content/files/unixfs/transcode.ts'
 import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
-import { Block, inlineBytes, sha256Code } from '../../core/block.ts'
+import { valueTooLarge } from '../../content/files/unixfs/values.ts'
+import { Block, dagJoseCodec, inlineBytes, sha256Code } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
 import type { BlockWriter, Lease, LinksOf } from '../../core/ports.ts'
 import { NodeError } from '../home/errors.ts'
 import { notPublic } from '../node/public-pins.ts'
@@ -98,6 +101,22 @@ export function putBlocks(
     for (const { cid } of stored) await completeAndPin({ ...context, signal }, cid, lease)
     return stored
   })
+}
+
+/** Converts nodes from one codec to another, and stores them as blocks. */
+export function putNodes(
+  context: RpcContext,
+  nodes: AsyncIterable<Uint8Array>,
+  { from, to, hashCode, pin }: { from: number; to: number; hashCode: number; pin: boolean },
+): ReturnType<typeof putBlocks> {
+  async function* converted(): AsyncGenerator<Uint8Array> {
+    for await (const node of nodes) {
+      const bytes = transcode(node, { from, to })
+      if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
+      yield bytes
+    }
+  }
+  return putBlocks(context, converted(), { codec: to, hashCode, version: 1, pin, isNode: to !== dagJoseCodec })
 }
 
 export interface ImportedCars {

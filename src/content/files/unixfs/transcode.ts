@@ -3,7 +3,7 @@
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagPb from '@ipld/dag-pb'
 import { CID } from 'multiformats/cid'
-import { codecs } from '../../../core/block.ts'
+import { codecs, dagJoseCodec } from '../../../core/block.ts'
 import { FilesError } from '../errors.ts'
 import { jsonOfValue, orInvalid, valueOfJson } from './values.ts'
 
@@ -15,9 +15,6 @@ class Float {
     this.value = value
   }
 }
-
-/** DAG-JOSE is signed or encrypted CBOR. Its blocks can be stored, but not converted, and their links are not followed. */
-export const dagJoseCodec = 0x85
 
 /** The upper three bits of the first byte of a CBOR list or map, and the first byte of a 64-bit float. */
 const cborList = 0x80

@@ -1,6 +1,5 @@
 // The codecs and hash functions that options of Kubo's RPC can name.
-import { dagJoseCodec } from '../../../content/files/unixfs/transcode.ts'
-import { codecs, digestOf, sha256Code } from '../../../core/block.ts'
+import { codecs, dagJoseCodec, digestOf, sha256Code } from '../../../core/block.ts'
 import type { Options } from './options.ts'
 
 const hashes: Record<string, number> = {

@@ -1,8 +1,6 @@
 // The commands of Kubo's RPC that store content. Results are sent only once everything is stored and, if requested,
 // pinned. `options.only` returns an option's value, and throws unless it is one of those listed. It is often called
 // just for that check.
-import { dagJoseCodec, transcode } from '../../../content/files/unixfs/transcode.ts'
-import { valueTooLarge } from '../../../content/files/unixfs/values.ts'
 import { codecs, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import {
@@ -11,6 +9,7 @@ import {
   addEntries,
   importCars,
   putBlocks,
+  putNodes,
   type Uploaded,
 } from '../../../peer/kubo/writes.ts'
 import { bodyOf, invalid, readAll } from '../foreign-call.ts'
@@ -62,7 +61,7 @@ export const writeCommands: Record<string, Command> = {
     writes: true,
     // `version` is as for `block/put`.
     options: 'store-codec input-codec hash pin allow-big-block version',
-    many: putNodes,
+    many: putDag,
   },
   'dag/import': {
     writes: true,
@@ -95,19 +94,15 @@ function codecOf(options: Options): number {
   return codecsByFormat[options.only('format', ...Object.keys(codecsByFormat))]!
 }
 
-async function* putNodes(call: Call): AsyncGenerator<object> {
+async function* putDag(call: Call): AsyncGenerator<object> {
   const { options } = call
   const from = codecIn(options, 'input-codec', 'dag-json')
   const to = codecIn(options, 'store-codec', 'dag-cbor')
   const hashCode = hashIn(options, 'hash')
   const pin = options.flag('pin') ?? false
 
-  const nodes = mapParts(call, async ({ content }) => {
-    const bytes = transcode(await readAll(content, nodeInputBytesMax, 'a node'), { from, to })
-    if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
-    return bytes
-  })
-  const stored = await putBlocks(call, nodes, { codec: to, hashCode, version: 1, pin, isNode: to !== dagJoseCodec })
+  const nodes = mapParts(call, ({ content }) => readAll(content, nodeInputBytesMax, 'a node'))
+  const stored = await putNodes(call, nodes, { from, to, hashCode, pin })
 
   for (const { cid } of stored) yield { Cid: { '/': cid.toString() } }
 }
