@@ -39,7 +39,7 @@ import { type PinRequestOptions, pinContent } from '../operations/pins.ts'
 import type { Reading } from '../operations/reading.ts'
 import { storedContents } from './contents.ts'
 import { type PublicPinDeps, pinForPublishing } from './pinning.ts'
-import { PublicReading } from './public-reading.ts'
+import { PublishedReading } from './published-reading.ts'
 import { type Publication, publicationOf, publicationValues, recordPages } from './record.ts'
 import {
   type Answer,
@@ -69,7 +69,7 @@ interface Written {
 
 /** What the listener of `public.gateway` needs from a peer. */
 export interface PublicGatewaySource {
-  reading: PublicReading
+  reading: PublishedReading
   /** Reports the listener's URL to the members, until the returned function is called. */
   listensAt(url: string): () => void
   /** Why this machine can serve no published content, whatever is published. */
@@ -103,7 +103,7 @@ export class Publishing {
       await server?.ready(signal)
     }
     this.gateway = {
-      reading: new PublicReading({ ...deps, ready, server: () => this.#server }),
+      reading: new PublishedReading({ ...deps, ready, server: () => this.#server }),
       listensAt: (url) => {
         this.#gatewayUrl = url
         return () => {

@@ -18,7 +18,7 @@ import type { PublicServer } from './server.ts'
 /** The empty inline block, with which IPFS clients test whether a gateway works. */
 const probeCid = 'bafkqaaa'
 
-interface PublicReadingDeps {
+interface PublishedReadingDeps {
   store: BlockStore
   operations: Operations
   reading: Pick<Reading, 'dnslinks'>
@@ -32,10 +32,10 @@ function notPublished(): NodeError {
   return new NodeError('REF_NOT_FOUND', 'this gateway serves only published content')
 }
 
-export class PublicReading implements BlockReader {
-  readonly #deps: PublicReadingDeps
+export class PublishedReading implements BlockReader {
+  readonly #deps: PublishedReadingDeps
 
-  constructor(deps: PublicReadingDeps) {
+  constructor(deps: PublishedReadingDeps) {
     this.#deps = deps
   }
 
