@@ -1,4 +1,5 @@
-// The codecs and hash functions that options of Kubo's RPC can name.
+// The codecs and hash functions that options of Kubo's RPC can name. Kubo knows more of them; an option that names
+// one of those is refused with the list of the supported ones.
 import { codecs, dagJoseCodec, digestOf, sha256Code } from '../../../core/block.ts'
 import type { Options } from './options.ts'
 

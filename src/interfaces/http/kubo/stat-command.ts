@@ -1,4 +1,5 @@
-// `files/stat` of Kubo's RPC, for /ipfs paths.
+// `files/stat` of Kubo's RPC, which describes a file or directory. It takes only /ipfs and /ipns paths, because potluck
+// has no mutable file tree.
 import { localityOf, type Stat, statAt } from '../../../peer/kubo/stat.ts'
 import { invalid } from '../foreign-call.ts'
 import type { Call, Command } from './command.ts'
