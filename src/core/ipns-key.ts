@@ -1,8 +1,15 @@
 // The private key of an IPNS name: Ed25519 or RSA, in libp2p's protobuf form, which `ipfs key export` writes.
 // Format: https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md#keys
 
-import { createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, sign, verify } from 'node:crypto'
-import { promisify } from 'node:util'
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPair,
+  generateKeyPairSync,
+  type KeyObject,
+  sign,
+  verify,
+} from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'
 import { bytesField, fields, varintField } from '../base/protobuf.ts'
 import { CoreError, sha256 } from './block.ts'
@@ -41,11 +48,13 @@ export function parseIpnsKey(bytes: Uint8Array): IpnsKey {
 
 /** Throws IPNS_INVALID. */
 export async function generateIpnsKey(kind: IpnsKeyKind): Promise<IpnsKey> {
-  const generate = promisify(generateKeyPair)
-  if (kind.type === 'ed25519') return keyOf((await generate('ed25519')).privateKey)
+  if (kind.type === 'ed25519') return keyOf(generateKeyPairSync('ed25519').privateKey)
 
+  // This can take seconds, so it must not block the thread.
   requireRsaSize(kind.bits)
-  return keyOf((await generate('rsa', { modulusLength: kind.bits })).privateKey)
+  const { promise, resolve, reject } = Promise.withResolvers<KeyObject>()
+  generateKeyPair('rsa', { modulusLength: kind.bits }, (error, _, secret) => (error ? reject(error) : resolve(secret)))
+  return keyOf(await promise)
 }
 
 function decodeSecret(bytes: Buffer): KeyObject | undefined {

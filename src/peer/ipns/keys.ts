@@ -22,21 +22,19 @@ import type { Components } from '../node/assemble.ts'
 import { requireRecords } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
+import type { Reading } from '../operations/reading.ts'
 import { findKey, labelOf, requireFreeLabel, requireValue } from './arguments.ts'
 import { KeyStore, type ListedKey } from './key-store.ts'
 import { ipnsLimits, ipnsTimes } from './limits.ts'
 import type { PublicNames } from './public-names.ts'
 import { type KeyState, nextSequence, readersOf, type SignedValue, type StoredKey } from './record.ts'
+import { valuesOfRef } from './ref-values.ts'
 
 interface IpnsKeysDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
   operations: Operations
+  reading: Reading
   needOnline: () => Online
   publicNames: PublicNames
-}
-
-export interface KeyPublishOptions extends PublishOptions {
-  /** Resolves the user's REF to values, of which the first that may be public is used. */
-  valuesFor(name: PeerId): AsyncIterable<string>
 }
 
 export class IpnsKeys {
@@ -143,14 +141,15 @@ export class IpnsKeys {
   }
 
   /** Throws REQUEST_INVALID in a cluster unless the value's content is published. */
-  async publish(given: string, options: KeyPublishOptions): Promise<Publication & { name: PeerId }> {
+  async publish(given: string, ref: string, options: PublishOptions): Promise<Publication & { name: PeerId }> {
     const { lifetimeMs = ipnsTimes.lifetimeMs, ttlMs = times.ipnsTtlMs, signal } = options
     const { publicNames, clock, needOnline } = this.#deps
     requireLifetime(lifetimeMs)
 
     const listed = findKey(await this.#adminStore().list({ signal }), given)
     const { name } = listed
-    const target = await firstPublic(this.#store(), options.valuesFor(name), { signal })
+    const values = valuesOfRef(this.#deps.reading, { ref, name }, { signal })
+    const target = await firstPublic(this.#store(), values, { signal })
 
     const bytes = await this.#change({ signal }, async (store, signal) => {
       // Another program may have used the key, with numbers that the clock has not reached.

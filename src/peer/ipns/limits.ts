@@ -1,4 +1,5 @@
-// Limits and durations of IPNS keys.
+// Limits and durations of IPNS keys and their background work. Those that also apply to a peer's own IPNS name are in
+// src/network/routing/limits.ts.
 
 export const ipnsLimits = {
   /** Every use of a key lists them all. */

@@ -46,5 +46,5 @@ function decrypt(box: Uint8Array, wrappingKey: Uint8Array): IpnsKey | undefined 
 }
 
 function contextOf(name: PeerId): Uint8Array {
-  return Buffer.from(`potluck ipns key ${name}`)
+  return Buffer.from(`/potluck/ipns-key/1/${name}`)
 }

@@ -7,32 +7,26 @@ import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { RecordsError } from '../../content/records/errors.ts'
-import { isName, parsePolicy, watchNames } from '../../content/records/names.ts'
+import { parsePolicy, watchNames } from '../../content/records/names.ts'
 import { isUnanswered } from '../../core/inconclusive.ts'
-import { normalizeRef } from '../../core/input/pasted-ref.ts'
-import { parseIpnsName, parseIpnsRef } from '../../core/ipns-name.ts'
+import { parseIpnsName } from '../../core/ipns-name.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { formatRef } from '../../core/ref.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
-import { ipnsInfo } from '../../network/routing/ipns.ts'
+import { ipnsInfo, type Publication, type PublishOptions } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
-import type { IpnsKeys } from '../ipns/keys.ts'
 import type { Components } from '../node/assemble.ts'
 import { hasRecords, requireMember, requireRecords } from '../node/membership.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
-import { rootOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
 import { localPinsLabeled } from './local-labels.ts'
 import { noteOnValue } from './name-keeping.ts'
-import type { Reading } from './reading.ts'
 import { type NameResolvers, publishable } from './refs.ts'
 
 export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   follow: OnlineLifecycle['follow']
   operations: Operations
-  reading: Reading
-  keys: Pick<IpnsKeys, 'publish'>
+  publishWithKey(key: string, ref: string, options: PublishOptions): Promise<Publication & { name: PeerId }>
   /** True if the peer runs in the open network. */
   isOpen: () => boolean
   /** Throws NO_PEER while the peer is offline. */
@@ -48,7 +42,7 @@ export function peerNames(deps: NamesDeps): PeerNames {
   return { ...ipnsMethods(deps), ...clusterNameMethods(deps) }
 }
 
-function ipnsMethods({ operations, keys, reading, needOnline, isOpen }: NamesDeps): Pick<PeerNames, IpnsMethod> {
+function ipnsMethods({ operations, publishWithKey, needOnline, isOpen }: NamesDeps): Pick<PeerNames, IpnsMethod> {
   return {
     publish: (ref, { key = 'self', lifetimeMs, ttlMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -56,8 +50,7 @@ function ipnsMethods({ operations, keys, reading, needOnline, isOpen }: NamesDep
         const { ipns, members } = components
 
         if (key !== 'self') {
-          const valuesFor = (name: PeerId) => keyValuesOf(ref, name, { components, reading }, { signal })
-          const { name, record, servers } = await keys.publish(key, { valuesFor, lifetimeMs, ttlMs, signal })
+          const { name, record, servers } = await publishWithKey(key, ref, { lifetimeMs, ttlMs, signal })
           return { ...ipnsInfo(name, record), servers, network: 'open' }
         }
 
@@ -72,24 +65,6 @@ function ipnsMethods({ operations, keys, reading, needOnline, isOpen }: NamesDep
         return ipnsInfo(peer, await needOnline().ipns.resolve(peer, { signal }))
       }),
   }
-}
-
-/**
- * The values with which a key can name a REF, the preferred one first. Publishing `site/docs` does not publish the
- * root of `site`, so the second one is the CID at the end of the path.
- */
-async function* keyValuesOf(
-  ref: string,
-  name: PeerId,
-  { components, reading }: { components: ReturnType<NamesDeps['needOnline']>; reading: Reading },
-  { signal }: Abortable,
-): AsyncGenerator<string> {
-  const isIpnsName = !isName(ref) && parseIpnsRef(normalizeRef(ref))
-  if (isIpnsName) return yield await publishable(ref, resolversOf(components), name, { signal })
-
-  const resolved = await reading.resolve(ref, { signal })
-  yield `/ipfs/${formatRef(resolved)}`
-  if (resolved.path.length > 0) yield `/ipfs/${await reading.run(ref, 'ls', { signal, resolved }, rootOf)}`
 }
 
 function clusterNameMethods({ operations, needOnline, follow, clock, log }: NamesDeps): Omit<PeerNames, IpnsMethod> {

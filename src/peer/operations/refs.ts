@@ -82,12 +82,13 @@ export async function publishable(
   self: PeerId,
   options: Abortable = {},
 ): Promise<string> {
-  const text = isName(ref) ? ref : normalizeRef(ref)
-  const ipns = parseIpnsRef(text)
-  if (!ipns) {
-    const resolved = await resolveRef(ref, resolvers, options)
-    return `/ipfs/${formatRef(resolved)}`
-  }
+  return ipnsValueOf(ref, self) ?? `/ipfs/${formatRef(await resolveRef(ref, resolvers, options))}`
+}
+
+/** The value for `self`'s IPNS record, if the REF begins with another IPNS name. */
+export function ipnsValueOf(ref: string, self: PeerId): string | undefined {
+  const ipns = parseIpnsRef(isName(ref) ? ref : normalizeRef(ref))
+  if (!ipns) return undefined
 
   if (ipns.peer === self) throw new NodeError('REQUEST_INVALID', 'a name cannot point at itself')
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')

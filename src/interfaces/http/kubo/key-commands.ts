@@ -1,4 +1,5 @@
-// The commands of Kubo's RPC that manage IPNS keys and publish under them.
+// The commands of Kubo's RPC that manage IPNS keys and publish under them. Their answers, and the errors that clients
+// look for, are Kubo's. rights.ts decides who may call them, and no command returns a secret key.
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -12,7 +13,6 @@ import { rsaBits } from '../../../core/rsa-key.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { resolveIpfsPath } from '../../../peer/kubo/paths.ts'
 import { blockAt } from '../../../peer/kubo/reads.ts'
-import { hasRecords } from '../../../peer/node/membership.ts'
 import { bodyOf, invalid, readAll } from '../foreign-call.ts'
 import { type Call, type Command, several } from './command.ts'
 import { partsOf } from './multipart.ts'
@@ -89,12 +89,15 @@ function refuseSelf(name: string, action: string): void {
 async function listKeys(call: Call): Promise<object> {
   const { deps, signal } = call
   const formatKey = keyFormatOf(call)
-  const { components, host } = deps.needOnline()
-  const self = { key: 'self', name: host.network.self }
+  const self = { key: 'self', name: deps.needOnline().host.network.self }
 
-  const showsNamed = mayUseNamedKeys(call) && hasRecords(components)
-  const named = showsNamed ? await Array.fromAsync(deps.peer.ipns.list({ signal })) : []
+  const named = mayUseNamedKeys(call) ? await Array.fromAsync(deps.peer.ipns.list({ signal })).catch(noneOnHub) : []
   return { Keys: [self, ...named].map(formatKey) }
+}
+
+function noneOnHub(error: unknown): IpnsKeyInfo[] {
+  if (codeOf(error) !== 'NO_MEMBER') throw error
+  return []
 }
 
 async function generate(call: Call): Promise<object> {

@@ -33,12 +33,11 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
   const routing = routingIndex({ operations, hubPort, clock }, needOnline)
 
   const publicNames = new PublicNames({ follow, needOnline, activity: activities.cluster, clock, random, log })
-  const keys = new IpnsKeys({ operations, needOnline, publicNames, clock, random })
+  const keys = new IpnsKeys({ operations, reading, needOnline, publicNames, clock, random })
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
   const names = peerNames({
     operations,
-    keys,
-    reading,
+    publishWithKey: (key, ref, options) => keys.publish(key, ref, options),
     isOpen,
     follow,
     needOnline: () => needOnline().components,
