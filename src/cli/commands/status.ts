@@ -94,6 +94,7 @@ export function shortText(status: Status): string {
   if (status.leaving) lines.push(`this machine is leaving the cluster; '${commands.leave()}' finishes that`)
   if (members > 0) lines.push(machinesLine(status))
   lines.push(storageLine(status), ...backlogLines(status), ...lockedLines(status.locked), ...mounts)
+  if (status.publicGateway) lines.push(`the public gateway is at ${status.publicGateway}`)
   if (reachability) lines.push(reachability.why)
 
   lines.push(`more: '${commands.doctor()}', '${commands.statusVerbose()}'`)
@@ -224,6 +225,7 @@ function networkLines(status: Status): string[] {
 
   const lines = [`peer ${status.peerId}, up ${formatTime(uptimeSeconds * 1000)}, ${status.network} network`]
   for (const address of addresses) lines.push(`  reached at ${address}`)
+  if (status.publicGateway) lines.push(`  public gateway at ${status.publicGateway}`)
   if (reachability) lines.push(`reachability: ${reachability.why}`)
 
   lines.push(
