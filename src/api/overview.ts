@@ -1,5 +1,5 @@
-// Operations that give an overview of a peer: recent activity, disk usage, search, risk, settings and the first-run
-// guide.
+// Operations that give an overview of a peer: recent activity, disk usage, pins, search, risk, settings and the
+// first-run guide.
 
 import type { PeerId } from '../core/peer.ts'
 import { allowPartial } from './listing.ts'
@@ -48,6 +48,25 @@ const match = object({
   size: nullable(count('bytes')),
 })
 export type Match = TypeOf<typeof match>
+
+const contentRow = object({
+  cid: text(),
+  label: optional(text()),
+  size: nullable(count(), 'bytes of its blocks; for a local pin, what its root declares, or null'),
+  copies: count('requested copies'),
+  held: count('confirmed copies'),
+  state: word(['held', 'copying', 'waiting', 'incomplete'], 'as in `pin ls`'),
+  why: optional(text()),
+  public: flag('true if the pin is published, or this peer is in the open network'),
+})
+export type ContentRow = TypeOf<typeof contentRow>
+
+const contentPage = object({
+  pins: list(contentRow),
+  next: optional(text('the `after` of the next page; absent on the last one')),
+  partial: optional(flag('too few members answered, so pins may be missing')),
+})
+export type ContentPage = TypeOf<typeof contentPage>
 
 const setting = object({
   key: text(),
@@ -99,6 +118,17 @@ export const overviewOperations = {
     },
     gives: 'many',
     result: match,
+  }),
+  content: operation({
+    path: 'content',
+    summary: 'Get one page of the pins, with their copies and whether they are published',
+    allows: 'read',
+    options: {
+      words: optional(text('words that must all occur in the label or CID, ignoring case')),
+      after: optional(text('the `next` of the previous page')),
+      most: optional(count('maximum number of pins; default: 50', { minimum: 1, maximum: 200 })),
+    },
+    result: contentPage,
   }),
   space: operation({
     path: 'space',

@@ -53,6 +53,16 @@ import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
 import { holdersOf } from './verdict.ts'
 import { waitForCopies } from './wait-for-copies.ts'
 
+interface ListOptions extends Abortable {
+  removed?: boolean | undefined
+  /** Begins with the pin that follows this one. */
+  after?: CID | undefined
+  /** Chooses pins by their records, before their coordinators are asked. */
+  where?: (pin: Pin) => boolean
+  /** Replaces the error at the end, for a caller that may stop early: called before a pin may be left out. */
+  onIncomplete?: () => void
+}
+
 /** Opens pin replication on this peer. The caller must run its `workers`. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
   await using opening = new Scope()
@@ -298,17 +308,17 @@ export class Pins implements AsyncDisposable {
    * Lists the cluster's pins, or with `removed` its trash, in CID order. Throws PINS_UNREACHED at the end if the list
    * may be incomplete.
    */
-  async *list({
-    signal,
-    removed = false,
-  }: Abortable & { removed?: boolean | undefined } = {}): AsyncGenerator<PinInfo> {
+  async *list({ signal, removed = false, after, where, onIncomplete }: ListOptions = {}): AsyncGenerator<PinInfo> {
     const { records } = this.#parts
     let listingError: Error | undefined
 
-    for await (const page of pagesBelow(records, pinPrefix, { signal })) {
-      if (page instanceof Inconclusive) listingError = page.error
+    const isChosen = (pin: Pin | undefined): boolean => !where || (pin !== undefined && where(pin))
 
-      const { entries } = acceptPartial(page)
+    for await (const page of pagesBelow(records, pinPrefix, { after: after ? pinKey(after) : '', signal })) {
+      if (page instanceof Inconclusive && onIncomplete) onIncomplete()
+      else if (page instanceof Inconclusive) listingError = page.error
+
+      const entries = acceptPartial(page).entries.filter((entry) => isChosen(pinOf(entry)))
       const keys = entries.map(({ key }) => key)
       const reports = await askCoordinators(this.#parts, keys, { signal })
 

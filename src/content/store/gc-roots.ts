@@ -80,10 +80,10 @@ export class GcRoots extends NamedRoots {
   }
 
   /** All pins, ordered by codec and multihash. Pins may be added or removed during the iteration. */
-  *list(): Generator<Pin> {
+  *list({ after }: { after?: CID | undefined } = {}): Generator<Pin> {
     const limit = limits.rowsPerSlice
-    let start: Uint8Array = firstPinKey
-    let exclusiveStart = false
+    let start: Uint8Array = after ? keyOf(after) : firstPinKey
+    let exclusiveStart = after !== undefined
 
     // Read in slices, so that no transaction stays open while the caller waits.
     for (;;) {

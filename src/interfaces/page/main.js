@@ -15,6 +15,7 @@ import { Frame } from './parts/frame.js'
 import { enter, isDevicePage, pass } from './peer.js'
 import { usePlace } from './place.js'
 import { Activity } from './views/activity.js'
+import { Content } from './views/content.js'
 import { Devices } from './views/devices.js'
 import { Folders } from './views/folders.js'
 import { Home } from './views/home.js'
@@ -28,6 +29,7 @@ import { showBidiControls } from './visible-text.js'
 const allViews = [
   { name: 'home', title: 'Home', icon: 'home', View: Home },
   { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, isForDevices: true },
+  { name: 'content', title: 'Content', icon: 'list', View: Content, isBesideBrand: true },
   { name: 'links', title: 'Links', icon: 'link', View: Links },
   { name: 'machines', title: 'Machines', icon: 'machine', View: Machines },
   { name: 'devices', title: 'Phones', icon: 'phone', View: Devices },

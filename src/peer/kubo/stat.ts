@@ -2,8 +2,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { keyOf, tooLarge } from '../../content/files/read/dag.ts'
-import { decodePb } from '../../content/files/unixfs/dag-pb.ts'
-import { decodedAs, linksOf } from '../../content/files/unixfs/links.ts'
+import { declaredDagBytes, linksOf } from '../../content/files/unixfs/links.ts'
 import { attributesOf, unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { codecs, impliedBytes } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -34,9 +33,8 @@ export async function statAt(context: RpcContext, path: string): Promise<Stat> {
   const node = unixfsOf(block)
   if (node.type === 'node') throw new NodeError('REQUEST_INVALID', `${block.cid} is neither a file nor a directory`)
 
-  const links = block.cid.code === codecs.dagPb ? decodedAs(block, decodePb).links : []
-  const dagBytes = links.reduce((sum, { tsize }) => sum + tsize, block.bytes.byteLength)
-  const common = { cid: block.cid, dagBytes, linkCount: links.length, ...attributesOf(block) }
+  const dagBytes = block.cid.code === codecs.dagPb ? declaredDagBytes(block) : block.bytes.byteLength
+  const common = { cid: block.cid, dagBytes, linkCount: linksOf(block).length, ...attributesOf(block) }
 
   if (node.type === 'file') return { ...common, type: 'file', sizeBytes: node.sizeBytes }
   if (node.type === 'symlink') return { ...common, type: 'symlink', sizeBytes: node.target.byteLength }

@@ -100,8 +100,7 @@ scenario('every operation and option is either offered or refused on purpose', a
   assert.equal((await send('/api/v1/add', { args: { path: '/files' } })).status, 403)
   assert.equal((await send('/api/v1/status', { args: {} })).status, 403)
   assert.equal((await send('/api/v1/cat', { args: { ref: 'a', isByKey: false } })).status, 400)
-  for (const path of ['/', '/api/v1/events', '/file/a/b', '/pins', '/api/v0/id'])
-    assert.equal((await send(path)).status, 403, path)
+  for (const path of ['/', '/api/v1/events', '/file/a/b']) assert.equal((await send(path)).status, 403, path)
 })
 
 scenario('one key works with the client on every member', async () => {

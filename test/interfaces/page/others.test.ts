@@ -21,7 +21,7 @@ test('a user visits each view, adds a machine, ends a link, and renames this mac
   const [wide, small] = [await viewer.look(), await viewer.look({ ...phone, colorScheme: 'dark' })]
   const found: string[] = []
   for (const { page } of [wide, small])
-    for (const name of ['Machines', 'Links', 'Phones', 'Activity', 'Search', 'Settings']) {
+    for (const name of ['Content', 'Machines', 'Links', 'Phones', 'Activity', 'Search', 'Settings']) {
       await page.getByRole('link', { name, exact: true }).click()
       await page.getByRole('heading', { name, exact: true }).waitFor()
       found.push(...(await findingsOf(page)).map((finding) => `${name}: ${finding}`))

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import fc from 'fast-check'
 import type { Liveness, MemberState } from '../../../src/core/member.ts'
@@ -167,4 +168,25 @@ test('each setting can be shown in a form, and its shown value is accepted as in
   const capacity = all.find(({ key }) => key === 'capacity')
   assert.deepEqual([capacity?.value, capacity?.next, capacity?.isDefault], ['100GB', '5GB', false])
   assert.equal(all.find(({ key }) => key === 'repair.grace')?.kind, 'time')
+})
+
+test('an open peer gives its pins in pages, with the sizes that their roots declare', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'potluck-overview-'))
+  after(() => rm(directory, { recursive: true, force: true }))
+  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false, network: 'open', bootstrap: [] }
+  await using peer = await openPeer({ home: new Home(directory), online: true, doing: 'start', flags })
+  const zeros = (size) => Readable.from([Buffer.alloc(size)])
+  const large = await peer.add(zeros(3_000_000), { label: 'Large' })
+  const small = await Promise.all([1, 2, 3].map((size) => peer.add(zeros(size), {})))
+
+  const first = await peer.overview.content({ most: 2 })
+  const second = await peer.overview.content({ most: 2, after: first.next })
+  const listed = [...first.pins, ...second.pins].map(({ cid }) => cid)
+  assert.deepEqual(listed.sort(), [large, ...small].map(({ cid }) => cid).sort())
+  assert.equal(second.next, undefined)
+
+  const [found, ...others] = (await peer.overview.content({ words: `large ${large.cid.slice(-8)}` })).pins
+  assert.deepEqual([found.cid, found.public, found.state, others], [large.cid, true, 'held', []])
+  assert.equal(Math.floor(found.size / 1000), 3000)
+  await assert.rejects(peer.overview.content({ after: 'nonsense' }), { code: 'REQUEST_INVALID' })
 })

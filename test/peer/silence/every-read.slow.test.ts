@@ -51,6 +51,10 @@ const comparisons = {
   'overview.risk': { facts: ({ verdict }) => verdict, isMarked: ({ verdict }) => verdict !== 'nothing' },
   stopCheck: { facts: ({ ok }) => ok, isMarked: ({ ok }) => !ok },
   'overview.search': { facts: (all) => each('name')(all.filter(({ folder }) => !folder)) },
+  'overview.content': {
+    facts: ({ pins }) => pins.map(({ cid, label }) => [cid, label]),
+    isMarked: ({ partial }) => partial,
+  },
   'overview.space': local,
   'disks.list': local,
   events: { ...local, count: 1 },

@@ -8,7 +8,7 @@ import { type Block, codecs } from '../../../core/block.ts'
 import { decodeCbor } from '../../../core/cbor.ts'
 import { FilesError } from '../errors.ts'
 import { scanCborLinks } from './cbor-links.ts'
-import { decodePbLinks } from './dag-pb.ts'
+import { decodePb, decodePbLinks } from './dag-pb.ts'
 
 /**
  * `skipRaw` leaves out links to raw blocks, which is much faster than filtering the result. Throws CODEC_UNSUPPORTED or
@@ -102,4 +102,9 @@ function cidsIn(root: unknown): CID[] {
   }
 
   return found
+}
+
+/** The size of a dag-pb block and of all below it, as its links declare. A repeated block counts each time. */
+export function declaredDagBytes(block: Block): number {
+  return decodedAs(block, decodePb).links.reduce((sum, { tsize }) => sum + tsize, block.bytes.byteLength)
 }

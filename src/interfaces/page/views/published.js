@@ -2,17 +2,33 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Message } from '../parts/message.js'
-import { askList } from '../peer.js'
+import { follow } from '../peer.js'
+import { to } from '../place.js'
 import { counted, dateText } from '../words.js'
 
 /** @typedef {import('../../../api/publishing.ts').Published} Published */
 
+const shownMax = 100
+
 export function PublishedList() {
   const [all, setAll] = useState(/** @type {Published[]} */ ([]))
   const [error, setError] = useState(/** @type {Error | undefined} */ (undefined))
-  useEffect(() => void askList('publish/ls').then(setAll, setError), [])
 
-  if (error)
+  useEffect(() => {
+    // A cluster may have many thousands. One more than are shown proves that the list is cut.
+    const found = /** @type {Published[]} */ ([])
+    const controller = new AbortController()
+    const onResult = (/** @type {Published} */ published) => {
+      if (found.push(published) > shownMax) controller.abort()
+    }
+
+    follow('publish/ls', {}, { signal: controller.signal, onResult })
+      .catch((error) => controller.signal.aborted || setError(error))
+      .then(() => setAll(found))
+    return () => controller.abort()
+  }, [])
+
+  if (error && all.length === 0)
     return html`<p class="quiet published">Published content cannot be listed. <${Message} text=${error.message} /></p>`
   if (all.length === 0) return null
 
@@ -20,7 +36,9 @@ export function PublishedList() {
     <section class="form published" aria-label="Published">
       <h2>Published</h2>
       <p class="quiet">Anyone on the open IPFS network may fetch and keep this content. <code>potluck unpublish CID</code> stops serving it.</p>
-      <ul class="card rows list">${all.map((published) => html`<${Row} key=${published.cid} published=${published} />`)}</ul>
+      <ul class="card rows list">${all.slice(0, shownMax).map((published) => html`<${Row} key=${published.cid} published=${published} />`)}</ul>
+      ${error && html`<p class="quiet"><${Message} text=${error.message} /></p>`}
+      ${all.length > shownMax && html`<p class="quiet">These are the first ${shownMax}. <a href=${to('content')}>Content</a> shows of every pin whether it is published.</p>`}
     </section>
   `
 }

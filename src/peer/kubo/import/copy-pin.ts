@@ -49,7 +49,7 @@ export class PinCopier {
 
   async #readDag(root: CID, writer: BlockWriter, signal: AbortSignal): Promise<{ blocks: number; sizeBytes: number }> {
     const { kubo, linksOf, onBlock } = this.#deps
-    const missing = new MissingBlocks(root, linksOf)
+    const missing = new UnreceivedBlocks(root, linksOf)
     let sizeBytes = 0
     let releaseSlot: (() => void) | undefined
 
@@ -75,7 +75,7 @@ export class PinCopier {
 }
 
 /** The blocks that the received ones link to, and that have not been received, in whatever order they arrive. */
-class MissingBlocks {
+class UnreceivedBlocks {
   readonly #linksOf: LinksOf
   readonly #received = new FingerprintSet(seededHash(0))
   readonly #awaited = new Map<string, CID>()

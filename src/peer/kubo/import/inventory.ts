@@ -1,4 +1,4 @@
-// Lists what a Kubo node keeps: its pins, its file tree and its IPNS names.
+// Lists what a Kubo node keeps: its pins, its file tree and its IPNS names. It reads no content.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'

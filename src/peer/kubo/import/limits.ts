@@ -1,4 +1,4 @@
-// The limits of `import --from-kubo`.
+// The limits of `import --from-kubo`. They bound its memory, and how long it waits for Kubo.
 import { KiB, MiB } from '../../../base/quantities.ts'
 
 export const importLimits = {

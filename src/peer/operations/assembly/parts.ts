@@ -52,7 +52,7 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
 
   const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads })
 
-  const overview: Overview = assembleOverview(base, { mounts, monitor })
+  const overview: Overview = assembleOverview(base, { mounts, monitor, publishing: sharing.publishing })
   const wait = assembleWait(base, { mounts, findings })
   const startedMs = clock.monotonicMs()
   const page = new PageLinks({ clock, random })
@@ -113,7 +113,7 @@ function assembleLifecycle(
 
 function assembleOverview(
   { ports, state, operations }: PeerBase,
-  { mounts, monitor }: Pick<PeerParts, 'mounts' | 'monitor'>,
+  { mounts, monitor, publishing }: Pick<PeerParts, 'mounts' | 'monitor' | 'publishing'>,
 ): Overview {
   const { home, store, fromEnvironment, clock } = ports
   const { config, online, needOnline, pinning } = state
@@ -128,6 +128,8 @@ function assembleOverview(
     needOnline,
     mounts: () => mounts,
     pins: (options) => listPins(pinning(), options),
+    pinning,
+    isPublished: (root, signal) => publishing.isPublished(root, signal),
     safety: (options) => monitor.safety(needOnline(), options),
     clock,
   })

@@ -1,5 +1,6 @@
 // The parts of a peer that the overview operations read: its store, settings and pins, and its connection to the
 // cluster if it is online.
+import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -10,11 +11,12 @@ import type { Home } from '../../home/home.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { Online } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
+import type { PinningDeps } from '../pins.ts'
 
 export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   home: Home
   mounts: () => Mounts
-  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins' | 'unpinned'>
+  store: Pick<Store, 'table' | 'stats' | 'get' | 'sizeOf' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins' | 'unpinned'>
   clock: Clock
   operations: Operations
   /** The settings in force. */
@@ -25,4 +27,7 @@ export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   /** Throws NO_PEER. */
   needOnline: () => Online
   pins: (options: Abortable & { removed?: boolean }) => AsyncIterable<PinInfo>
+  pinning: () => PinningDeps
+  /** Only a member may ask. */
+  isPublished: (root: CID, signal: AbortSignal) => Promise<boolean>
 }

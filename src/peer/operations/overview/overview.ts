@@ -1,5 +1,5 @@
-// The overview operations: activity, space usage, search, settings and risk. Most results are derived from existing
-// data; a worker records the rest, which is machine events and samples of disk usage.
+// The overview operations: activity, space usage, pins, search, settings and risk. Most results are derived from
+// existing data; a worker records the rest, which is machine events and samples of disk usage.
 
 import type { PeerOverview } from '../../../api/operations.ts'
 import type { SpaceSample } from '../../../api/overview.ts'
@@ -7,13 +7,16 @@ import type { RiskReport } from '../../../api/risk.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
 import { blockSpace } from '../../../content/store/disk-space.ts'
+import { parseCid } from '../../../core/cid.ts'
 import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
 import { zoneNamed } from '../../health/risk/subject.ts'
 import { readSettings } from '../../home/config.ts'
 import { withDiskDefaults } from '../../home/config-disks.ts'
+import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import { operationTimes } from '../limits.ts'
 import { listActivity } from './activity-list.ts'
+import { contentPage } from './content-page.ts'
 import { FirstRun } from './first-run.ts'
 import { IncompleteSources, takeFirst } from './gathering.ts'
 import { MachineLog } from './machine-log.ts'
@@ -96,6 +99,15 @@ export class Overview implements PeerOverview, Worker {
       const incomplete = new IncompleteSources(options)
       const matches = searchAll(this.#deps, wordMatcher(words), { onIncomplete: incomplete.add, signal })
       return takeFirst(most, incomplete.throwAfter(matches))
+    })
+
+  content: PeerOverview['content'] = ({ words = '', after, most = 50, ...options } = {}) =>
+    this.#deps.operations.run(options, (signal) => {
+      const lastCid = after === undefined ? undefined : parseCid(after)
+      if (after !== undefined && !lastCid)
+        throw new NodeError('REQUEST_INVALID', '`after` must be the `next` of a page')
+
+      return contentPage(this.#deps, { words, after: lastCid, most, signal })
     })
 
   space: PeerOverview['space'] = (options = {}) => this.#deps.operations.stream(options, () => this.#spaceHistory())

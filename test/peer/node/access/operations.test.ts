@@ -172,6 +172,7 @@ const rows: Record<string, Row> = {
   unpublish: ['admins', ref, 'REF_NOT_FOUND'],
   'links.remove': ['members', () => ['none'], 'REF_NOT_FOUND'],
   'overview.activity': ['listed'],
+  'overview.content': ['members', () => []],
   'overview.search': ['members', () => ['a']],
   'overview.space': ['all'],
   'overview.settings': ['all'],

@@ -1,0 +1,97 @@
+// One page of the pins, for the web page. Without search words, its cost does not depend on the number of pins.
+import { CID } from 'multiformats/cid'
+import type { ContentPage, ContentRow } from '../../../api/overview.ts'
+import type { PinInfo } from '../../../api/pins.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { Breaks } from '../../../base/breaks.ts'
+import { declaredDagBytes } from '../../../content/files/unixfs/links.ts'
+import { codecs } from '../../../core/block.ts'
+import { clusterPins, pinStatus } from '../pins.ts'
+import { takeFirst } from './gathering.ts'
+import type { OverviewDeps } from './overview-deps.ts'
+import { wordMatcher } from './search.ts'
+
+interface ContentQuery {
+  words: string
+  /** The last CID of the previous page. */
+  after: CID | undefined
+  most: number
+  signal: AbortSignal
+}
+
+export async function contentPage(deps: OverviewDeps, query: ContentQuery): Promise<ContentPage> {
+  const { most, signal } = query
+
+  let isPartial = false
+  const onIncomplete = (): void => {
+    isPartial = true
+  }
+
+  // One more pin than the page holds shows whether another page follows.
+  const found = await Array.fromAsync(takeFirst(most + 1, matchingPins(deps, query, onIncomplete)))
+  const pins = await Promise.all(found.slice(0, most).map((info) => rowOf(deps, info, signal)))
+
+  const page: ContentPage = { pins }
+  if (found.length > most) page.next = pins.at(-1)!.cid
+  if (isPartial) page.partial = true
+  return page
+}
+
+async function* matchingPins(
+  deps: OverviewDeps,
+  { words, after, signal }: ContentQuery,
+  onIncomplete: () => void,
+): AsyncGenerator<PinInfo> {
+  const pinning = deps.pinning()
+  const hasWords = wordMatcher(words)
+  const isMatch = (cid: string, label = ''): boolean => words.trim() === '' || hasWords(`${label} ${cid}`)
+
+  const cluster = clusterPins(pinning)
+  if (cluster) {
+    yield* cluster.list({ after, where: ({ cid, label }) => isMatch(cid, label?.name), onIncomplete, signal })
+    return
+  }
+
+  const { pins } = deps.store
+  const breaks = new Breaks(deps.clock)
+  for (const { cid } of pins.list({ after })) {
+    await breaks.due({ signal })
+
+    // The pin may have ended since it was listed.
+    if (isMatch(cid.toString(), pins.labelOf(cid)) && pins.get(cid)) yield await pinStatus(pinning, cid, { signal })
+  }
+}
+
+async function rowOf(deps: OverviewDeps, info: PinInfo, signal: AbortSignal): Promise<ContentRow> {
+  const { label, copies, held, state, why } = info
+  const cid = CID.parse(info.cid)
+  const isMember = clusterPins(deps.pinning()) !== undefined
+
+  return {
+    cid: info.cid,
+    ...(label !== undefined && { label }),
+    size: info.size ?? (await declaredSize(deps, cid, { signal })),
+    copies,
+    held,
+    state,
+    ...(why !== undefined && { why }),
+    public: isMember ? await deps.isPublished(cid, signal) : deps.config().network === 'open',
+  }
+}
+
+/** The size that a root block declares. Null if it is not here, or its codec has no sizes. */
+async function declaredSize({ store }: OverviewDeps, cid: CID, options: Abortable): Promise<number | null> {
+  const blockBytes = store.sizeOf(cid)
+  if (blockBytes === undefined) return null
+  if (cid.code === codecs.raw) return blockBytes
+  if (cid.code !== codecs.dagPb) return null
+
+  try {
+    const dagBytes = declaredDagBytes(await store.get(cid, options))
+    return Number.isSafeInteger(dagBytes) ? dagBytes : null
+  } catch {
+    // One damaged root must not hide the other pins.
+    options.signal?.throwIfAborted()
+    return null
+  }
+}
