@@ -4,8 +4,8 @@ import { count, flag, list, nullable, object, optional, type TypeOf, text, word 
 
 const leftBehind = object({
   kind: word(
-    ['incomplete', 'direct', 'elsewhere', 'expired', 'key'],
-    'a pin that Kubo cannot give whole, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, or an IPNS key',
+    ['incomplete', 'direct', 'elsewhere', 'expired', 'new', 'key', 'name'],
+    'a pin that Kubo cannot give whole, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, a pin made during the import, an IPNS key, or an IPNS name whose content is not served',
   ),
   cid: optional(text()),
   label: optional(text("the pin's or the key's name in Kubo")),
@@ -25,7 +25,7 @@ const imported = object({
   copied: count('the pins that were copied, or that a dry run would copy'),
   present: count('the pins that potluck had already'),
   bytes: count('the size of the blocks that were read'),
-  public: flag('the pins are published, or this peer is in the open network'),
+  public: flag('publishing was asked for, or this peer is in the open network'),
   keys: list(movedKey, 'the IPNS keys that potluck has, or would have'),
   left: list(leftBehind, 'what stays behind'),
   unpinnedBlocks: optional(count('the blocks of no pin, which stay behind too; absent if Kubo cannot list them')),

@@ -58,7 +58,7 @@ function reportOf(imported: KuboImported, { isDryRun }: { isDryRun: boolean }): 
   else if (unpinnedBlocks > 0) lines.push(`stays behind: ${counted(unpinnedBlocks, 'unpinned block')}`)
 
   lines.push(...notes)
-  if (!imported.public) lines.push('the pins are not public; repeat this command with --publish to serve them to IPFS')
+  if (!imported.public) lines.push('this run publishes nothing; repeat it with --publish to serve the pins to IPFS')
   if (!isDryRun) lines.push(verdictOf(imported))
   return lines
 }
@@ -68,7 +68,9 @@ const kindTexts: Record<LeftBehind['kind'], string> = {
   direct: 'the direct pin',
   elsewhere: "IPFS Cluster's pin",
   expired: 'the expired pin',
+  new: 'the new pin',
   key: 'the IPNS key',
+  name: 'the content of the IPNS name',
 }
 
 function leftLine({ kind, cid, label, why }: LeftBehind): string {
@@ -80,10 +82,12 @@ function verdictOf({ complete, left, lackingCopies }: KuboImported): string {
   if (complete) return 'every pin has its copies and every IPNS key has moved: Kubo can be switched off'
 
   const keyCount = left.filter(({ kind }) => kind === 'key').length
-  const pinCount = left.filter(({ kind }) => kind !== 'key' && kind !== 'expired').length
+  const nameCount = left.filter(({ kind }) => kind === 'name').length
+  const pinCount = left.filter(({ kind }) => kind !== 'expired').length - keyCount - nameCount
   const reasons: string[] = []
   if (pinCount > 0) reasons.push(`${counted(pinCount, 'pin has', 'pins have')} not moved`)
   if (keyCount > 0) reasons.push(`${counted(keyCount, 'IPNS key has', 'IPNS keys have')} not moved`)
+  if (nameCount > 0) reasons.push(`${counted(nameCount, 'IPNS name')} would stop working`)
   if (lackingCopies > 0)
     reasons.push(`${counted(lackingCopies, 'pin lacks', 'pins lack')} copies (see '${commands.status()}')`)
 

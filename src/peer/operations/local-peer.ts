@@ -62,7 +62,8 @@ export function createLocalPeer(ports: PeerPorts, config: Config, opened: Scope)
     importKubo: (url, options = {}) =>
       parts.operations.run(options, async (signal) => {
         const { importFromKubo } = await import('../kubo/import/import.ts')
-        return await importFromKubo({ ...rpc.deps, ipns: peer.ipns, wait: peer.wait }, url, { ...options, signal })
+        const { ipns, wait, publishList } = peer
+        return await importFromKubo({ ...rpc.deps, ipns, wait, publishList }, url, { ...options, signal })
       }),
 
     get rpc() {

@@ -137,8 +137,10 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
       [kept, 'from the cluster', 5, '299', []],
     )
 
+    await writeFile(program.path('empty'), '')
     for (const args of [
       ['--repo', kubo.repo],
+      ['--from-kubo', kubo.url, '--cluster-state', program.path('empty')],
       ['--from-kubo', kubo.url, 'file.car'],
       ['--from-kubo', kubo.url, '--repo', program.path('a')],
     ])
@@ -171,6 +173,35 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     )
     await assert.rejects(peer.importKubo(dying), { code: 'KUBO_UNREACHED' })
     assert.deepEqual((await peer.importKubo(kubo.url)).copied, 1)
+  })
+
+  test('Kubo stays needed for a name whose content is no pin, and for a pin made meanwhile', async (t) => {
+    await using kubo = await emptyKubo()
+    const loose = await kubo.add('in no pin', '--pin=false')
+    const part = await kubo.add('in the tree', '--pin=false')
+    await kubo.run('files', 'cp', `/ipfs/${part}`, '/site')
+    for (const [key, cid] of Object.entries({ loose, part })) {
+      await kubo.run('key', 'gen', key)
+      await kubo.run('name', 'publish', '--allow-offline', '--key', key, cid)
+    }
+
+    const peer = await (await homesFor(t)).start('a', { copies: 1 })
+    const request = { repo: kubo.repo, publish: true }
+    const outcomeOf = ({ left, complete }) => [left.map(({ kind, cid, label }) => `${kind} ${cid ?? label}`), complete]
+    assert.deepEqual(outcomeOf(await peer.importKubo(kubo.url, { repo: kubo.repo })), [['name loose'], false])
+    assert.deepEqual(outcomeOf(await peer.importKubo(kubo.url, request)), [['name loose', 'name part'], false])
+
+    await kubo.run('pin', 'add', loose, part)
+    let late = ''
+    const busy = await proxyTo(t, kubo, async (command, cid, body) => {
+      if (command === 'dag/export' && cid === loose) late = await kubo.add('late')
+      return body
+    })
+    assert.deepEqual(outcomeOf(await peer.importKubo(busy, request)), [[`new ${late}`], false])
+
+    const last = await peer.importKubo(kubo.url, request)
+    assert.deepEqual(outcomeOf(last), [[], true])
+    assert.match(last.notes.join(), /public\.listen/)
   })
 
   test("a private swarm's content becomes public only with a confirmation", async (t) => {

@@ -31,6 +31,9 @@ export async function readClusterState(path: string, { signal }: Abortable): Pro
       if (!pin) throw new Error(`line ${lineNumber} is not a pin`)
       if (pins.push(pin) > importLimits.pinsMax) throw new Error(`it has more than ${importLimits.pinsMax} pins`)
     }
+
+    // An export that fails leaves an empty file.
+    if (pins.length === 0) throw new Error('it has no pins')
   } catch (error) {
     signal?.throwIfAborted()
     const why = `${path} is not what 'ipfs-cluster-service state export' writes: ${sentenceOf(error)}`

@@ -17,15 +17,15 @@ import { KuboClient, parseRpcUrl } from './client.ts'
 import { readClusterState } from './cluster-state.ts'
 import { PinCopier } from './copy-pin.ts'
 import { countOtherBlocks, inventoryOf } from './inventory.ts'
-import { moveKeys } from './keys.ts'
+import { moveKeys, strandedNames } from './keys.ts'
 import { importLimits } from './limits.ts'
-import { type ExistingPin, leftPin, type Plan, planImport, type WantedPin } from './plan.ts'
+import { addedSince, type ExistingPin, leftPin, type Plan, planImport, type WantedPin } from './plan.ts'
 import { openRepo } from './repo.ts'
 import { type Swarm, swarmOf } from './swarm.ts'
 
 export interface ImportDeps
   extends Pick<RpcDeps, 'store' | 'linksOf' | 'pinning' | 'publishing' | 'needOnline' | 'clock'>,
-    Pick<Peer, 'ipns' | 'wait'> {}
+    Pick<Peer, 'ipns' | 'wait' | 'publishList'> {}
 
 type Options = KuboImportOptions & { signal: AbortSignal }
 
@@ -69,8 +69,14 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   for (const { cid } of inventory.directPins) copying.blocks.add(CID.parse(cid).multihash.bytes)
   const unpinnedBlocks = await countOtherBlocks(kubo, { known: copying.blocks, roots: notRead }, { signal })
 
-  const left = [...copying.incomplete, ...plan.left, ...keys.left]
+  for (const cid of existing.keys()) copying.blocks.add(CID.parse(cid).multihash.bytes)
+  const hasContent = (root: CID): boolean => copying.blocks.has(root.multihash.bytes)
+  const stranded = strandedNames(keys.moved, { isPublic, hasContent })
+  const added = dryRun ? [] : addedSince(inventory, await inventoryOf(kubo, { signal }))
+
+  const left = [...copying.incomplete, ...plan.left, ...added, ...keys.left, ...stranded]
   const lackingCopies = dryRun ? 0 : await countLackingCopies(deps, kept, options)
+  const servingNotes = publishes && !dryRun ? await notesOnServing(deps, { signal }) : []
   const hasExpiry = clusterPins.some(({ expiresMs }) => expiresMs !== undefined)
 
   return {
@@ -82,7 +88,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
     left,
     ...(unpinnedBlocks !== undefined && { unpinnedBlocks }),
     lackingCopies,
-    notes: notesOn({ swarm, hasExpiry, isAlone, publishes }),
+    notes: [...notesOn({ swarm, hasExpiry, isAlone, publishes }), ...servingNotes],
     complete: !dryRun && lackingCopies === 0 && left.every(({ kind }) => kind === 'expired'),
   }
 }
@@ -94,6 +100,12 @@ function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; isAlone: boolean; pu
   if (facts.hasExpiry && facts.publishes) notes.push('a pin that expires stays public until it is unpublished')
 
   return notes
+}
+
+/** Why others cannot fetch the published pins. One of them tells, since every serving member serves all. */
+async function notesOnServing({ publishList }: ImportDeps, options: Abortable): Promise<string[]> {
+  for await (const { note } of publishList(options)) return note === undefined ? [] : [note]
+  return []
 }
 
 function swarmWarning(swarm: Swarm): string {

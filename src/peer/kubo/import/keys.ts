@@ -1,8 +1,10 @@
 // Moves Kubo's IPNS keys, each with the value and the sequence number of its last record.
+import { CID } from 'multiformats/cid'
 import type { LeftBehind, MovedKey } from '../../../api/kubo-import.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { targetOf } from '../../../content/records/name-targets.ts'
 import { formatIpnsName, parseIpnsName } from '../../../core/ipns-name.ts'
 import { type IpnsRecord, verifyIpnsRecord } from '../../../core/ipns-record.ts'
 import type { Signer } from '../../../core/ports.ts'
@@ -24,6 +26,8 @@ export interface KeysOutcome {
 
 /** potluck has a `self` of its own. */
 const nameForSelf = 'kubo-self'
+/** A new Kubo points `self` at this. */
+const emptyDirectory = CID.parse('QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn').toV1()
 const noRecord = 'Kubo has no valid record of this name, so it has no value until you publish one'
 
 /** With `dryRun`, `moved` has the keys that would move. */
@@ -69,6 +73,23 @@ export async function moveKeys(
   }
 
   return outcome
+}
+
+/**
+ * The moved names that would stop working without Kubo, which publishes a name whether or not its content is a pin.
+ * After a private import, a name is meant to wait, so it counts only if `hasContent` denies that its content has moved.
+ */
+export function strandedNames(
+  moved: readonly MovedKey[],
+  { isPublic, hasContent }: { isPublic: boolean; hasContent: (root: CID) => boolean },
+): LeftBehind[] {
+  return moved.flatMap(({ key, value, note }): LeftBehind[] => {
+    const root = value === null ? undefined : targetOf(value)
+    if (!root || note === undefined || root.equals(emptyDirectory)) return []
+
+    if (!hasContent(root)) return [{ kind: 'name', label: key, why: `${value} is in no pin; pin it in Kubo` }]
+    return isPublic ? [{ kind: 'name', label: key, why: note }] : []
+  })
 }
 
 function infoOf({ key, name, value, note }: MovedKey): MovedKey {

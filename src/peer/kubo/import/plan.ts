@@ -15,7 +15,9 @@ export interface WantedPin extends KuboPin {
 
 export type ExistingPin = Pick<PinInfo, 'label' | 'copies' | 'held' | 'state' | 'expires' | 'size'>
 
-export interface PlanFacts extends Pick<Inventory, 'pins' | 'directPins' | 'filesRoot'> {
+type Contents = Pick<Inventory, 'pins' | 'directPins' | 'filesRoot'>
+
+export interface PlanFacts extends Contents {
   clusterPins: readonly ClusterPin[]
   /** The pins that potluck has, by the exact text of their CID. */
   existing: ReadonlyMap<string, ExistingPin>
@@ -69,8 +71,17 @@ export function planImport(facts: PlanFacts): Plan {
   return plan
 }
 
+/** What Kubo has got between two listings. Its programs may go on writing during an import, which can take hours. */
+export function addedSince(before: Contents, after: Contents): LeftBehind[] {
+  const allOf = (contents: Contents): KuboPin[] => [...withFileTree(contents), ...contents.directPins]
+  const known = new Set(allOf(before).map(({ cid }) => cid))
+
+  const added = allOf(after).filter(({ cid }) => !known.has(cid))
+  return added.map((pin) => leftPin('new', pin, 'Kubo got it during the import; stop the programs that add to Kubo'))
+}
+
 /** A pin of the same content keeps its own name. */
-function withFileTree({ pins, filesRoot }: PlanFacts): KuboPin[] {
+function withFileTree({ pins, filesRoot }: Contents): KuboPin[] {
   if (filesRoot === undefined) return pins
 
   const label = pins.find(({ cid }) => cid === filesRoot)?.label ?? filesLabel
