@@ -18,7 +18,7 @@ import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
 export interface CollectingDeps {
-  store: Pick<Store, 'gc' | 'finishDeletions' | 'stats' | 'garbage' | 'cache'>
+  store: Pick<Store, 'gc' | 'finishDeletions' | 'usage' | 'garbage' | 'cache'>
   /** Measures the space of the store's disk. */
   space: () => Promise<DiskSpace>
   clock: Clock
@@ -182,7 +182,7 @@ export class Collecting extends WakeableWorker {
   }
 
   #ownBytes(): number {
-    const { inlineBytes, fileBytes } = this.#deps.store.stats()
+    const { inlineBytes, fileBytes } = this.#deps.store.usage()
     return inlineBytes + fileBytes
   }
 }

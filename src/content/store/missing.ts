@@ -13,7 +13,7 @@ import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
 export interface MissingDeps {
-  store: Pick<Store, 'checkFiles' | 'stats' | 'onLost' | 'requireHome'>
+  store: Pick<Store, 'checkFiles' | 'usage' | 'onLost' | 'requireHome'>
   clock: Clock
   log: Log
   /** Called at the end of a full check that was triggered by missing files. */
@@ -92,7 +92,7 @@ export class MissingFiles implements Worker {
    * The size of the next batch, chosen so that every file is checked at least once a day if `filesCheckedMax` allows.
    */
   #nextBatchSize(): number {
-    const { blocks } = this.#deps.store.stats()
+    const { blocks } = this.#deps.store.usage()
     const nowMs = this.#deps.clock.monotonicMs()
     const passedMs = this.#checkedAtMs === undefined ? storeTimes.filesCheckMs : nowMs - this.#checkedAtMs
     this.#checkedAtMs = nowMs

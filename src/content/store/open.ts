@@ -393,10 +393,15 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return new CatalogTable(this.#catalog, name)
   }
 
+  /** Takes time in proportion to the named roots. Frequent callers use `usage`. */
   stats(): StoreStats {
+    return { ...this.usage(), pins: this.pins.count }
+  }
+
+  usage(): Omit<StoreStats, 'pins'> {
     const { blocks, inlineBytes, fileBytes, referencedBytes } = this.#catalog.counts
     const bytes = inlineBytes + fileBytes + referencedBytes
-    return { blocks, bytes, inlineBytes, fileBytes, referencedBytes, pins: this.pins.count }
+    return { blocks, bytes, inlineBytes, fileBytes, referencedBytes }
   }
 
   garbage(): Garbage {

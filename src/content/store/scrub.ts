@@ -17,7 +17,7 @@ import type { Store } from './open.ts'
 import type { Examined } from './verify.ts'
 
 export interface ScrubDeps extends ActivityDeps {
-  store: Pick<Store, 'examine' | 'stats'>
+  store: Pick<Store, 'examine' | 'usage'>
   /** Stores the scrub's position. */
   table: Table
   clock: Clock
@@ -56,7 +56,7 @@ export class Scrub implements Worker {
 
   status(): string {
     const { store, clock } = this.#deps
-    const { bytes } = store.stats()
+    const { bytes } = store.usage()
     if (!this.#cycle) return `about to check ${formatSize(bytes)} for damage`
 
     const problems = counted(this.#problemCount, 'block was', 'blocks were')
@@ -94,7 +94,7 @@ export class Scrub implements Worker {
     const { store, activities } = this.#deps
     // An idle peer scrubs only once per `times.batchEveryMs`, so read that far ahead to finish the cycle in time.
     const aheadMs = activities && cycle.upTo ? times.batchEveryMs : 0
-    return untilDueMs(cycle, store.stats().bytes, nowMs + aheadMs)
+    return untilDueMs(cycle, store.usage().bytes, nowMs + aheadMs)
   }
 
   /** The position after a batch, or the next cycle if no block was left. */

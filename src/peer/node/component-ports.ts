@@ -51,7 +51,7 @@ export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePo
     diskFreeBytes: space.diskFreeBytes,
     pendingWrites: space.pendingWrites,
     onReleased: space.onReleased,
-    storedBytes: () => store.stats().bytes,
+    storedBytes: () => store.usage().bytes,
 
     tables: tablesOf(store),
     copyLog: store.pins.log,

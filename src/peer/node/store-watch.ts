@@ -15,7 +15,7 @@ import { nodeTimes } from './limits.ts'
 
 interface StoreWatchDeps {
   home: Pick<Home, 'path' | 'at'>
-  store: Pick<Store, 'disks' | 'onLost' | 'stats' | 'garbage'>
+  store: Pick<Store, 'disks' | 'onLost' | 'usage' | 'garbage' | 'pins'>
   activities: Activities
   events: DiskEvents
   /** The directories of the open folders. */
@@ -80,7 +80,7 @@ export class StoreWatch implements Worker, Disposable {
   /** The store counts as active if its figures have changed since the last step. */
   #noteUsage(): void {
     const { store } = this.#deps
-    const usage = JSON.stringify([store.stats(), store.garbage()])
+    const usage = JSON.stringify([store.usage(), store.garbage(), store.pins.changes])
 
     if (usage !== this.#lastUsage) this.#noteActivity()
     this.#lastUsage = usage
@@ -89,7 +89,8 @@ export class StoreWatch implements Worker, Disposable {
   /** Leaves a read of the database open, because beginning and ending reads would keep the disk spinning. */
   #scheduleIdleRead(): void {
     const { store, clock } = this.#deps
-    this.#cancelIdleTimer = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+    const readAnyRow = (): unknown => store.pins.kept('idle')
+    this.#cancelIdleTimer = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(readAnyRow))
   }
 
   #replaceWatch(watching: Disposable | undefined): void {

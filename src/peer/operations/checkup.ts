@@ -29,7 +29,7 @@ export async function* checkup(
     home: home.path,
     disk: await home.space(),
     added: await store.disks.space(),
-    storeBytes: store.stats().inlineBytes + store.stats().fileBytes,
+    storeBytes: store.usage().inlineBytes + store.usage().fileBytes,
     capacity: config.capacity,
     online: facts && { ...facts, setbacks: log.setbacks?.all().map(({ what }) => what) ?? [] },
     problems,

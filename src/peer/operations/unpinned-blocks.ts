@@ -59,7 +59,7 @@ export class UnpinnedBlocks {
     const fits = (): boolean => {
       if (capacity === 0 || bytes === 0) return true
 
-      const usedBytes = store.heldBytes ?? store.stats().bytes
+      const usedBytes = store.heldBytes ?? store.usage().bytes
       return usedBytes + this.#reservedBytes + bytes <= capacity
     }
 

@@ -117,7 +117,7 @@ test('batches check within a day that every block file exists', async () => {
     looked += count
     return { lost: [], upTo: Uint8Array.of(1) }
   }
-  const store = { checkFiles: look, stats: () => ({ blocks: 1e6 }), onLost() {}, requireHome() {} }
+  const store = { checkFiles: look, usage: () => ({ blocks: 1e6 }), onLost() {}, requireHome() {} }
   await runInBatches((ports) => new MissingFiles({ ...ports, store }), storeTimes.filesCycleMs)
   assert.ok(looked >= 1e6 && looked < 1.01e6, `${looked}`)
 })
@@ -130,7 +130,7 @@ test('batches scrub every block within the cycle, and nothing in between', async
       const isLast = readAtMs.push(ports.clock.monotonicMs()) % slices === 0
       return { blocks: 16, bytes, problems: [], upTo: isLast ? undefined : Uint8Array.of(1) }
     }
-    return new Scrub({ ...ports, table, store: { examine, stats: () => ({ bytes: slices * bytes }) } })
+    return new Scrub({ ...ports, table, store: { examine, usage: () => ({ bytes: slices * bytes }) } })
   }, storeTimes.scrubCycleMs)
   assert.ok(readAtMs[slices - 1] <= storeTimes.scrubCycleMs)
   assert.ok(readAtMs.every((ms) => ms % times.batchEveryMs < 60_000))

@@ -18,7 +18,7 @@ const directionCodes = { inbound: 1, outbound: 2 }
 const repoStat: Command = {
   options: 'size-only|s human|H',
   one({ deps }) {
-    const { blocks, inlineBytes, fileBytes } = deps.store.stats()
+    const { blocks, inlineBytes, fileBytes } = deps.store.usage()
     const sizes = { RepoSize: inlineBytes + fileBytes, StorageMax: deps.peer.settings.capacity }
     return { ...sizes, NumObjects: blocks, RepoPath: '', Version: `potluck@${version}` }
   },

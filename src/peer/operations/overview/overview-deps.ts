@@ -16,7 +16,10 @@ import type { PinningDeps } from '../pins.ts'
 export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   home: Home
   mounts: () => Mounts
-  store: Pick<Store, 'table' | 'stats' | 'get' | 'sizeOf' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins' | 'unpinned'>
+  store: Pick<
+    Store,
+    'table' | 'stats' | 'usage' | 'get' | 'sizeOf' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins' | 'unpinned'
+  >
   clock: Clock
   operations: Operations
   /** The settings in force. */

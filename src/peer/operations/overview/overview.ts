@@ -158,7 +158,7 @@ export class Overview implements PeerOverview, Worker {
   async #sample() {
     const { clock, home, store } = this.#deps
     const { freeBytes } = await blockSpace({ home, store })
-    return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.stats().bytes, freeBytes }
+    return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.usage().bytes, freeBytes }
   }
 
   /** The stored samples, and then the current usage. */
