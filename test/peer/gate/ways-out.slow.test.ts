@@ -12,6 +12,7 @@ import { listOperations } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import { createPeer } from '../../../src/index.ts'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
+import { clientOf } from '../../interfaces/kubo/client.ts'
 import { invited } from '../../interfaces/library/peers.ts'
 import { Program } from '../../twins/program.ts'
 import { fetchTo } from '../tickets/guest.ts'
@@ -29,12 +30,16 @@ function write(files) {
 
 const home = at('with-home/home')
 const local = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+const stranger = await createPeer({ ...local, home: at('stranger'), network: 'open' })
 const owner = await createPeer({
   ...local,
   home,
   api: '127.0.0.1:0',
   gateway: '127.0.0.1:0',
   'public.gateway': '127.0.0.1:0',
+  'public.bootstrap': stranger.identity().addresses,
+  'api.remote': '127.0.0.1:0',
+  'api.kubo': '127.0.0.1:0',
 })
 const hub = await invited(owner, { hub: true }, { hub: true })
 await hub.config('hub.links', 'true')
@@ -43,7 +48,7 @@ const overHttp = remotePeer(JSON.parse(readFileSync(join(home, 'api.json'), 'utf
 const startDirectory = process.cwd()
 after(async () => {
   process.chdir(startDirectory)
-  await Promise.all([owner.close(), hub.close()])
+  await Promise.all([owner.close(), hub.close(), stranger.close()])
   await program[Symbol.asyncDispose]()
 })
 
@@ -218,6 +223,44 @@ test('the public gateway gives nothing that is not published, even with the toke
   const paths = [...[pin, ...files].map(({ cid }) => `/ipfs/${cid}`), '/name/diary/open.txt', '/name/secret-pin', link]
 
   for (const path of paths) assert.equal((await fetch(publicGateway + path, { headers })).status, 404, path)
+})
+
+test('a fetch from the open network asks for nothing private, and offers nothing', async () => {
+  const { cid: privateCid } = await owner.stat('diary/open.txt')
+  const published = await Array.fromAsync(owner.publishList())
+
+  for (const ref of [privateCid, 'diary/open.txt', 'photos/secret.jpg']) {
+    for (const peer of [owner, overHttp])
+      await assert.rejects(peer.pinAdd(ref, { public: true }), { code: 'REQUEST_INVALID' }, ref)
+    assert.notEqual((await runToEnd('get', ref, '--public', '-o', at('fetched'))).code, 0, ref)
+  }
+
+  const { cid } = await stranger.add(Buffer.from('from a stranger'))
+  await overHttp.pinAdd(cid, { public: true })
+  assert.deepEqual(await Array.fromAsync(owner.publishList()), published)
+  assert.equal((await stranger.status()).bytesReceived, 0)
+})
+
+test("Kubo's RPC at api.remote and api.kubo reaches nothing private, and its pins publish nothing", async () => {
+  const { remoteApi, kuboApi } = await owner.status()
+  const { secret } = await owner.keys.create('publisher', { api: true, publish: true })
+  const { cid: pinned } = await owner.add(Buffer.from('a secret pin'))
+  const { cid: privateFile } = await owner.stat('diary/open.txt')
+  const published = await Array.fromAsync(owner.publishList())
+
+  const reads = ['cat', 'get', 'ls', 'refs', 'block/get', 'dag/get', 'dag/export', 'files/stat', 'pin/add']
+  const targets = [`/ipfs/${privateFile}`, 'diary/open.txt', '/ipns/diary', at('with-home/home/secret')]
+
+  for (const client of [clientOf(remoteApi, secret), clientOf(kuboApi)]) {
+    for (const read of reads)
+      for (const target of targets) await assert.rejects(client.rpc(`${read}?arg=${target}`), `${read} ${target}`)
+
+    for (const call of ['key/list', 'key/gen?arg=site', `name/publish?arg=${pinned}&key=www`])
+      await assert.rejects(client.rpc(call), { status: 403 }, call)
+
+    await client.rpc(`pin/add?arg=${pinned}`)
+  }
+  assert.deepEqual(await Array.fromAsync(owner.publishList()), published)
 })
 
 test('publish asks once for many REFs, and publishes the others if one fails', async () => {
