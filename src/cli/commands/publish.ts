@@ -133,7 +133,13 @@ async function succeeded(output: Output, outcomes: AsyncIterable<PublishOutcome>
 }
 
 function placesOf({ addresses, gateways = [] }: Published): string[] {
-  return [...addresses, ...gateways]
+  return [...addresses, ...gateways.map(gatewayPlace)]
+}
+
+/** A gateway that listens on all addresses does not know under which of them visitors reach it. */
+function gatewayPlace(url: string): string {
+  const port = /^https?:\/\/(?:0\.0\.0\.0|\[::\]):(\d+)/.exec(url)?.[1]
+  return port === undefined ? url : `port ${port} of a member with a public gateway`
 }
 
 /** Throws CONFIRMATION_NEEDED. */
