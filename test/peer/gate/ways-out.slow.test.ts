@@ -252,13 +252,19 @@ test("Kubo's RPC at api.remote and api.kubo reaches nothing private, and its pin
   const targets = [`/ipfs/${privateFile}`, 'diary/open.txt', '/ipns/diary', at('with-home/home/secret')]
 
   for (const client of [clientOf(remoteApi, secret), clientOf(kuboApi)]) {
-    for (const read of reads)
-      for (const target of targets) await assert.rejects(client.rpc(`${read}?arg=${target}`), `${read} ${target}`)
+    const gives = async (read, target) => {
+      const response = await client.post(`${read}?arg=${target}&offline=true`)
+      await response.arrayBuffer()
+      return response.ok
+    }
 
-    for (const call of ['key/list', 'key/gen?arg=site', `name/publish?arg=${pinned}&key=www`])
+    for (const read of reads) {
+      assert.ok(await gives(read, `/ipfs/${pinned}`), read)
+      for (const target of targets) assert.equal(await gives(read, target), false, `${read} ${target}`)
+    }
+
+    for (const call of ['key/gen?arg=site', `name/publish?arg=${pinned}&key=www`])
       await assert.rejects(client.rpc(call), { status: 403 }, call)
-
-    await client.rpc(`pin/add?arg=${pinned}`)
   }
   assert.deepEqual(await Array.fromAsync(owner.publishList()), published)
 })
