@@ -111,7 +111,10 @@ test('origins are fetched from by another identity, which has no address and ser
   await eventually('the fetcher is identified', () => host.network.connected()[0]?.protocols.length > 0)
   const [{ peer, addresses, protocols }] = host.network.connected()
   assert.notEqual(peer, a.id)
-  assert.deepEqual([addresses, protocols.toSorted()], [[], ['/ipfs/bitswap/1.2.0', '/ipfs/id/1.0.0']])
+  assert.deepEqual(
+    [addresses, protocols.toSorted()],
+    [[], ['/ipfs/bitswap/1.2.0', '/ipfs/id/1.0.0', '/potluck/blocks/1.0.0', '/potluck/crowd/1.0.0']],
+  )
   assert.deepEqual(await Array.fromAsync(components.exchange.askConnected(CID.parse(secret))), [])
   await remove(waiting)
   const content = bytesOf(700_000, 2)

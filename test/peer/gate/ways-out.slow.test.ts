@@ -63,6 +63,7 @@ write({
   'with-private/diary/open.txt': 'open in a private folder',
   'with-private/diary/secret.key': 'secret in a private folder',
   'with-private/diary/secret.late': 'secret too late in a private folder',
+  'journal/secret.txt': 'secret in a private folder that no way has copied',
   'with-home/open.txt': 'open',
   'with-home/home/secret': 'secret of the peer',
   'received/open.txt': 'open',
@@ -75,9 +76,10 @@ symlinkSync(at('top/club/docs'), at('shortcut'))
 symlinkSync(at('top/club/docs/secret.key'), at('pointing/key'))
 await owner.folders.share(at('top/club'), { yes: true })
 await owner.folders.share(at('with-private/diary'), { private: true, yes: true })
+await owner.folders.share(at('journal'), { private: true, yes: true })
 await owner.folders.share(at('elsewhere/photos'), { yes: true })
 await owner.folders.create('inbox', { yes: true })
-for (const name of ['club', 'diary', 'photos']) await owner.folders.scan(name)
+for (const name of ['club', 'diary', 'journal', 'photos']) await owner.folders.scan(name)
 write({ 'top/club/.potluckignore': '*.key\n*.late\n', 'with-private/diary/.potluckignore': '*.key\n*.late\n' })
 for (const name of ['club', 'diary']) await owner.folders.scan(name)
 process.chdir(at('work'))
@@ -226,7 +228,7 @@ test('the public gateway gives nothing that is not published, even with the toke
 })
 
 test('a fetch from the open network asks for nothing private, and offers nothing', async () => {
-  const { cid: privateCid } = await owner.stat('diary/open.txt')
+  const { cid: privateCid } = await owner.stat('journal/secret.txt')
   const published = await Array.fromAsync(owner.publishList())
 
   for (const ref of [privateCid, 'diary/open.txt', 'photos/secret.jpg']) {
@@ -245,7 +247,7 @@ test("Kubo's RPC at api.remote and api.kubo reaches nothing private, and its pin
   const { remoteApi, kuboApi } = await owner.status()
   const { secret } = await owner.keys.create('publisher', { api: true, publish: true })
   const { cid: pinned } = await owner.add(Buffer.from('a secret pin'))
-  const { cid: privateFile } = await owner.stat('diary/open.txt')
+  const { cid: privateFile } = await owner.stat('journal/secret.txt')
   const published = await Array.fromAsync(owner.publishList())
 
   const reads = ['cat', 'get', 'ls', 'refs', 'block/get', 'dag/get', 'dag/export', 'files/stat', 'pin/add']

@@ -12,6 +12,7 @@ import { pinning } from '../../../src/api/content.ts'
 import { libraryOperations } from '../../../src/api/library.ts'
 import { listOperations } from '../../../src/api/operation.ts'
 import { exportCar } from '../../../src/content/files/read/car.ts'
+import { generateIpnsKey } from '../../../src/core/ipns-key.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
 import { chunks, idOf, invited, temporary } from '../../interfaces/library/peers.ts'
@@ -222,6 +223,18 @@ const orphans = (option) =>
     ({ peer }) => assert.rejects(peer.pinOrphans({ [option]: 'abcdef' }), /has an orphan with this ID/),
   )
 
+async function madePublic(peer, isOpen) {
+  const cid = await pinned(peer)
+  if (!isOpen) await peer.publish(cid)
+  return cid
+}
+
+async function importedKey({ peer, isOpen }, options) {
+  const cid = await madePublic(peer, isOpen)
+  const { bytes } = await generateIpnsKey({ type: 'ed25519' })
+  return { cid, ...(await peer.ipns.import(randomUUID(), bytes, { sequence: 1, value: `/ipfs/${cid}`, ...options })) }
+}
+
 const rows = {
   'add hidden': changesCid({ hidden: true }),
   'add ignore': changesCid({ ignore: ['file'] }),
@@ -240,7 +253,7 @@ const rows = {
   async 'pinAdd public'({ peer, isOpen }) {
     // An open peer fetches from the open network anyway.
     const { cid } = await open.add(text(), { pin: false })
-    if (!isOpen) await peer.config('public.bootstrap', open.identity().addresses)
+    if (!isOpen) await peer.config('public.bootstrap', open.identity().addresses[0])
 
     await peer.pinAdd(cid, { public: true })
     assert.ok(await pinOf(peer, cid))
@@ -329,6 +342,20 @@ const rows = {
     const { name } = await peer.names.publish(await pinned(peer), { ttlMs: 7_000 })
     assert.equal((await peer.names.resolve(name)).ttlMs, 7_000)
   },
+  async 'names.publish key'({ peer, isOpen }) {
+    const { key, name } = await peer.ipns.create(randomUUID())
+    assert.equal((await peer.names.publish(await madePublic(peer, isOpen), { key })).name, name)
+  },
+  'ipns.import sequence': async (context) => assert.ok((await importedKey(context, { sequence: 41 })).sequence >= 41),
+  async 'ipns.import value'(context) {
+    const { value, cid } = await importedKey(context, {})
+    assert.equal(value, `/ipfs/${cid}`)
+  },
+  async 'ipns.import ttlMs'(context) {
+    const { name } = await importedKey(context, { ttlMs: 7_000 })
+    assert.equal((await context.peer.names.resolve(name)).ttlMs, 7_000)
+  },
+  'ipns.list partial': whenCutOff((peer, options) => all(peer.ipns.list(options)), { partial: true }, acceptsFewer),
 }
 
 const declared = listOperations(libraryOperations).map(({ name, operation }) => [

@@ -23,6 +23,14 @@ async function publishFilm(program, peer) {
   return await run(peer, 'publish', 'film')
 }
 
+/** Kubo sometimes garbles an address in the events of a query (ipfs/kubo#11116). Such a query counts as unanswered. */
+function providersAt(kubo, ...args) {
+  return kubo.run('routing', 'findprovs', ...args).catch((error) => {
+    if (!error.stderr?.includes('empty multiaddr')) throw error
+    return ''
+  })
+}
+
 test('Kubo finds and fetches published content after the publisher is lost', { skip: withoutKubo }, async () => {
   await using dht = await startKubo()
   await using program = await Program.open()
@@ -35,14 +43,14 @@ test('Kubo finds and fetches published content after the publisher is lost', { s
   await run(server, 'forget', laptop.peerId)
   await run(server, 'config', 'public.bootstrap', dht.address)
   await run(server, 'config', 'public.listen', '/ip4/127.0.0.1/tcp/0')
-  await eventually('it is announced', () => dht.run('routing', 'findprovs', '-n', '1', cid))
+  await eventually('it is announced', () => providersAt(dht, '-n', '1', cid))
   const { addresses, servers, note } = await run(server, 'publish', '--list')
   assert.deepEqual([servers, note], [[server.peerId], undefined])
 
   await using reader = await startKubo()
   await reader.run('swarm', 'connect', dht.address)
   const provider = addresses[0].split('/').at(-1)
-  await eventually('the reader finds it', async () => (await reader.run('routing', 'findprovs', cid)) === provider)
+  await eventually('the reader finds it', async () => (await providersAt(reader, cid)) === provider)
   await reader.run('get', cid, '-o', program.path('fetched'))
   assert.ok(film.equals(await readFile(program.path('fetched'))))
 
