@@ -36,7 +36,7 @@ async function collectingStore(work: (world: CollectingWorld) => Promise<void>):
   const world: CollectingWorld = { clock, store, space: roomy, startedMs: [], collecting: undefined as never }
   const counted = {
     cache: store.cache,
-    stats: () => store.stats(),
+    usage: () => store.usage(),
     finishDeletions: (options) => store.finishDeletions(options),
     garbage: () => store.garbage(),
     gc: (options: Parameters<Store['gc']>[0]) => {

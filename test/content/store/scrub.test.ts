@@ -28,7 +28,7 @@ function scrubOf(store: Store, clock: VirtualClock, table = memoryTable()) {
   const rotten: string[] = []
   const read: { atMs: number; blocks: number; bytes: number }[] = []
   const counted: ScrubDeps['store'] = {
-    stats: () => store.stats(),
+    usage: () => store.usage(),
     async examine(after, options) {
       const examined = await store.examine(after, options)
       read.push({ atMs: clock.monotonicMs(), blocks: examined.blocks, bytes: examined.bytes })
