@@ -21,7 +21,7 @@ export type {
   Stat,
   StatOptions,
 } from './api/content.ts'
-export type { DagPutOptions, DagStored } from './api/dag.ts'
+export type { DagPutOptions, DagStored, DagStoredAll } from './api/dag.ts'
 export type { DiskInfo, RemovedDisk } from './api/disks.ts'
 export type { IpnsKeyInfo } from './api/ipns.ts'
 export type { KeyInfo } from './api/keys.ts'

@@ -2,10 +2,22 @@
 // which a link is `{ "/": CID }`. The library takes and returns JavaScript values instead (library.ts).
 import { byRef, copiesReport, pinning } from './content.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { bytes, flag, object, optional, type TypeOf, text } from './schema.ts'
+import { bytes, flag, list, object, optional, type TypeOf, text } from './schema.ts'
 
 const stored = object({ cid: text(), ...copiesReport })
 export type DagStored = TypeOf<typeof stored>
+
+const storedAll = object({
+  cid: text('the root that links to all values, and is pinned'),
+  cids: list(text(), 'the CID of each value, in their order'),
+  ...copiesReport,
+})
+export type DagStoredAll = TypeOf<typeof storedAll>
+
+const putOptions = {
+  ...pinning,
+  pin: optional(flag('false stores only what is given, without copies, and fetches nothing; default: true')),
+}
 
 export const dagOperations = {
   put: operation({
@@ -14,11 +26,17 @@ export const dagOperations = {
     allows: 'write',
     positional: positional<[json: AsyncIterable<Uint8Array>]>({ json: bytes('the value as DAG-JSON') }),
     body: 'json',
-    options: {
-      ...pinning,
-      pin: optional(flag('false stores only the one block, without copies, and fetches nothing; default: true')),
-    },
+    options: putOptions,
     result: stored,
+  }),
+  putAll: operation({
+    path: 'dag/put-all',
+    summary: 'Store many values as DAG-CBOR, and pin them under one root with everything that they link to',
+    allows: 'write',
+    positional: positional<[lines: AsyncIterable<Uint8Array>]>({ lines: bytes('one DAG-JSON value on each line') }),
+    body: 'lines',
+    options: putOptions,
+    result: storedAll,
   }),
   get: operation({
     path: 'dag/get',

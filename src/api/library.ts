@@ -8,7 +8,7 @@ import { operations } from './operations.ts'
 import { type Fields, flag, optional, type Schema, text } from './schema.ts'
 
 /** Argument types that a JSON schema cannot describe. A `value` is passed on unchecked; the method validates it. */
-export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'value'
+export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'value' | 'values'
 
 const kind = (name: Kind): Schema => ({ 'x-kind': name })
 
@@ -31,6 +31,7 @@ export const libraryOperations = {
   addAll: method('one', { entries: kind('entries') }, addAllOptions),
   dag: {
     put: method('one', { value: kind('value') }, dagOperations.put.options),
+    putAll: method('one', { values: kind('values') }, dagOperations.putAll.options),
     get: method('one', { ref: text() }),
   },
   blockstore: {

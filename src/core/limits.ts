@@ -27,6 +27,9 @@ const proofBytes = 32
 export const limits = {
   /** A block that we store or accept. Bitswap peers refuse more than 2 MiB plus its protobuf envelope. */
   blockBytesMax: 2 * MiB,
+  /** The values of one `dag.putAll`, and their size. They are in memory until all have been checked. */
+  batchValuesMax: 100_000,
+  batchBytesMax: 64 * MiB,
   /**
    * The largest block that is stored inside the catalog. Up to this size, a separate file would be more expensive
    * (measured at 4 and 256 KiB).

@@ -1,5 +1,6 @@
 // `potluck dag`: stores and reads structured values that can link to CIDs. Input and output are DAG-JSON; the values
 // are stored as DAG-CBOR.
+import type { DagStoredAll } from '../../api/dag.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
 import { sourceAt } from '../source.ts'
@@ -11,17 +12,24 @@ export const registerDag: Register = (parent) => {
     name: 'put',
     args: '[file]',
     summary: 'store a DAG-JSON value from a file or stdin, replicate it with what it links to, and print its CID',
-    flags: [...pinFlags, ['--no-pin', 'store only this block, without copies, and fetch nothing; gc deletes it']],
+    flags: [
+      ['--lines', 'store one value for each line, all under one pin; print the root, and then the CID of each value'],
+      ...pinFlags,
+      ['--no-pin', 'store only the input, without copies, and fetch nothing; gc deletes it'],
+    ],
     examples: [
       'potluck dag put post.json --wait 2',
+      'potluck dag put --lines records.jsonl',
       `echo '{"title": "Beach", "photo": {"/": "bafy…"}}' | potluck dag put`,
     ],
     action: onPeer(async ({ peer, output, signal }, [file = '-'], flags) => {
       const options = { ...pinOptionsOf(flags, output), ...(flags.pin === false && { pin: false }) }
 
       const source = await sourceAt(file)
-      const stored = await peer.dag.put(source, { ...options, signal, onProgress: output.progress })
-      await output.result(stored, stored.cid)
+      const method = flags.lines ? 'putAll' : 'put'
+      const stored = await peer.dag[method](source, { ...options, signal, onProgress: output.progress })
+      const { cids = [] } = stored as Partial<DagStoredAll>
+      await output.result(stored, [stored.cid, ...cids].join('\n'))
       if (stored.note) output.say(stored.note)
     }),
   })

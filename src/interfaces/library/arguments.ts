@@ -38,6 +38,8 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
   iterable: itemsFrom,
   entries: entriesFrom,
   value: (value) => value,
+  // An array is read synchronously, so that the caller may change its values right after the call.
+  values: (value, what, signal) => (Array.isArray(value) ? value : itemsFrom(value, what, signal)),
 }
 
 /**

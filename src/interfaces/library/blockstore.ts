@@ -52,7 +52,7 @@ export class Blocks {
       const bytes = await readAtMost(content, limits.blockBytesMax, { signal })
       if (!bytes) throw new CoreError('BLOCK_TOO_LARGE', `a block can have at most ${formatSize(limits.blockBytesMax)}`)
 
-      await this.#deps.unpinned.put(Block.verify(cid, bytes), signal)
+      await this.#deps.unpinned.put([Block.verify(cid, bytes)], signal)
       return cid
     })
   }

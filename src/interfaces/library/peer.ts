@@ -27,7 +27,11 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
     // `isPassing: 'rehashed'` verifies every block, and lets the store reuse a chunk's memory afterwards. That is safe
     // because the application gets a copy of each chunk.
     cat: (ref: string, options: CatOptions) => local.cat(ref, { ...options, isPassing: 'rehashed' }),
-    dag: { put: local.dag.putValue.bind(local.dag), get: local.dag.getValue.bind(local.dag) },
+    dag: {
+      put: local.dag.putValue.bind(local.dag),
+      putAll: local.dag.putValues.bind(local.dag),
+      get: local.dag.getValue.bind(local.dag),
+    },
     blockstore: new Blocks({ store, readable, environment, operations, needOnline, unpinned, peer: local }),
     topics: new Topics({ needOnline, follow, clock, log }),
     protocols,

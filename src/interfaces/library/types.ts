@@ -1,7 +1,7 @@
 // The types of the library's peer. Everything here is public API, so no type exposes libp2p or the peer's internals.
 import type { CID } from 'multiformats/cid'
 import type { Added } from '../../api/content.ts'
-import type { DagPutOptions, DagStored } from '../../api/dag.ts'
+import type { DagPutOptions, DagStored, DagStoredAll } from '../../api/dag.ts'
 import type { addAllOptions } from '../../api/library.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer as Operations } from '../../api/operations.ts'
@@ -125,6 +125,8 @@ export interface Peer extends Inherited {
   readonly dag: {
     /** Stores a value as DAG-CBOR, and pins it with everything that its `CID` objects link to. */
     put(value: unknown, options?: DagPutOptions): Promise<DagStored>
+    /** Stores each value as `put` does, and pins them all under one root, which costs far less than a pin for each. */
+    putAll(values: Items<unknown>, options?: DagPutOptions): Promise<DagStoredAll>
     /** A path selects a value inside the node, and follows links. `T` is not checked. */
     get<T = unknown>(ref: string | CID, options?: LongOptions): Promise<T>
   }

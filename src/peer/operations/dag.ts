@@ -1,10 +1,13 @@
 // `dag put` and `dag get`: structured values with links. A value is one DAG-CBOR block, pinned with everything that it
 // links to. The CLI and the HTTP API exchange DAG-JSON; the library passes JavaScript values.
-import type { DagPutOptions, DagStored } from '../../api/dag.ts'
+import type { CID } from 'multiformats/cid'
+import type { DagPutOptions, DagStored, DagStoredAll } from '../../api/dag.ts'
 import type { LongOptions } from '../../api/operation.ts'
+import { Breaks } from '../../base/breaks.ts'
 import { readAtMost } from '../../content/files/pull.ts'
 import { resolveValue } from '../../content/files/read/resolve.ts'
-import { blockOfValue, jsonOfValue, valueOfJson, valueTooLarge } from '../../content/files/unixfs/values.ts'
+import { batchTooLarge, ValueBatch } from '../../content/files/unixfs/value-batch.ts'
+import { blockOfValue, jsonOfValue, textOfJson, valueOfJson, valueTooLarge } from '../../content/files/unixfs/values.ts'
 import type { Block } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
@@ -34,6 +37,15 @@ interface DagDeps extends Pick<OnlineDeps, 'readable'> {
   unpinned: UnpinnedBlocks
 }
 
+type StoreOptions = DagPutOptions & KeyOptions & { signal: AbortSignal }
+
+/** The blocks that a put stores, with the CID of their root and their total size. */
+interface NewDag {
+  cid: CID
+  blocks: Block[]
+  sizeBytes: number
+}
+
 /** Base64, escapes and indentation make a value larger as JSON. */
 const jsonBytesMax = 4 * limits.blockBytesMax
 
@@ -52,6 +64,23 @@ export class Dag {
     })
   }
 
+  putAll(lines: AsyncIterable<Uint8Array>, options: DagPutOptions = {}): Promise<DagStoredAll> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const bytes = await readAtMost(lines, limits.batchBytesMax, { signal })
+      if (!bytes) throw batchTooLarge()
+
+      const batch = new ValueBatch()
+      const breaks = new Breaks(this.#deps.pinning().clock)
+      let number = 0
+      for (const [line] of textOfJson(bytes).matchAll(/[^\n]*\n?/g)) {
+        number++
+        if (line.trim() !== '') batch.add(`line ${number}`, () => valueOfJson(line))
+        await breaks.due({ signal })
+      }
+      return await this.#storeBatch(batch, { ...options, signal })
+    })
+  }
+
   async *get(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
     yield jsonOfValue(await this.getValue(ref, options))
   }
@@ -59,15 +88,20 @@ export class Dag {
   /** Stores and pins a value. It is encoded synchronously, so the caller may modify it right after the call. */
   putValue(value: unknown, given: DagPutOptions): Promise<DagStored> {
     return this.#deps.operations.run(given, async (signal) => {
-      const options = { ...given, signal }
-      refuseOnStorage(this.#deps.needOnline())
-      const block = blockOfValue(value)
-      requireWithin(options, block.bytes.byteLength)
+      return await this.#store(blockOfValue(value), [], { ...given, signal })
+    })
+  }
 
-      if (options.pin === false) return await this.#storeUnpinned(block, options)
+  /** Stores values, and pins them under one root. Each is encoded as it is read, and an array is read synchronously. */
+  putValues(values: unknown[] | AsyncIterable<unknown>, given: DagPutOptions): Promise<DagStoredAll> {
+    return this.#deps.operations.run(given, async (signal) => {
+      const batch = new ValueBatch()
+      const add = (value: unknown): void => batch.add(`values[${batch.blocks.length}]`, () => value)
 
-      // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
-      return await this.#deps.replacements.around(options, (pinOptions) => this.#replicate(block, pinOptions))
+      if (Array.isArray(values)) for (const value of values) add(value)
+      else for await (const value of values) add(value)
+
+      return await this.#storeBatch(batch, { ...given, signal })
     })
   }
 
@@ -77,38 +111,59 @@ export class Dag {
     )
   }
 
-  async #storeUnpinned(
-    block: Block,
-    options: DagPutOptions & KeyOptions & { signal: AbortSignal },
-  ): Promise<DagStored> {
+  async #storeBatch(batch: ValueBatch, options: StoreOptions): Promise<DagStoredAll> {
+    const nodes = batch.nodes()
+    const root = nodes.pop()!
+    const distinct = new Map([...batch.blocks, ...nodes].map((block) => [block.cid.toString(), block]))
+
+    const stored = await this.#store(root, [...distinct.values()], options)
+    return { ...stored, cids: batch.blocks.map(({ cid }) => cid.toString()) }
+  }
+
+  /** Ends every put. `below` are the other new blocks of the root's DAG, each once. */
+  async #store(root: Block, below: Block[], options: StoreOptions): Promise<DagStored> {
+    refuseOnStorage(this.#deps.needOnline())
+    const blocks = [...below, root]
+    const sizeBytes = blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
+    requireWithin(options, sizeBytes)
+
+    const dag = { cid: root.cid, blocks, sizeBytes }
+    if (options.pin === false) return await this.#storeUnpinned(dag, options)
+
+    // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
+    return await this.#deps.replacements.around(options, (pinOptions) => this.#replicate(dag, pinOptions))
+  }
+
+  async #storeUnpinned({ cid, blocks }: NewDag, options: StoreOptions): Promise<DagStored> {
     const { reading, unpinned } = this.#deps
     requireNoPinOptions(options)
 
     // Listing the links throws if one leads into a private folder. Other peers can fetch an unpinned block too.
     const checkedLinksOf = reading.linksFor(options)
-    checkedLinksOf(block)
+    for (const block of blocks) checkedLinksOf(block)
 
-    await unpinned.put(block, options.signal)
-    return withNote<DagStored>({ cid: block.cid.toString() }, unpinnedNote(options))
+    await unpinned.put(blocks, options.signal)
+    return withNote<DagStored>({ cid: cid.toString() }, unpinnedNote(options))
   }
 
-  async #replicate(block: Block, options: DagPutOptions): Promise<DagStored> {
+  async #replicate(dag: NewDag, options: DagPutOptions): Promise<DagStored> {
     const pinning = this.#deps.pinning()
     requireValidPinRequest(pinning, options)
 
-    const pinned = await this.#pin(block, withFetchLimit(options))
-    const settled = await waitForCopies(pinning, block.cid, options, { ...options, pinned })
+    const pinned = await this.#pin(dag, withFetchLimit(options))
+    const settled = await waitForCopies(pinning, dag.cid, options, { ...options, pinned })
     if (options.offload) this.#deps.needOnline().collectSoon()
 
-    return { cid: block.cid.toString(), ...copiesAdded(settled ?? pinned) }
+    return { cid: dag.cid.toString(), ...copiesAdded(settled ?? pinned) }
   }
 
-  /** Fetches everything that the block links to, and then stores and pins the block. */
-  async #pin(block: Block, options: DagPutOptions & KeyOptions): ReturnType<typeof pinContent> {
+  /** Fetches everything else that the blocks link to, and then stores the blocks and pins their root. */
+  async #pin({ cid, blocks, sizeBytes }: NewDag, options: DagPutOptions & KeyOptions): ReturnType<typeof pinContent> {
     const { readable: store, needOnline, pinning, reading } = this.#deps
     const { signal, onProgress } = options
     const linksOf = reading.linksFor(options)
-    const links = linksOf(block)
+    const given = new Set(blocks.map((block) => block.cid.toString()))
+    const links = blocks.flatMap((block) => linksOf(block)).filter((link) => !given.has(link.toString()))
     const hasLinks = links.length > 0
 
     using lease = store.lease('dag put')
@@ -120,13 +175,13 @@ export class Dag {
     }
 
     await using writer = store.writer(lease)
-    await writer.put(block, { signal })
+    for (const block of blocks) await writer.put(block, { signal })
 
     // A single block is committed together with its pin.
-    if (!hasLinks)
-      return await pinContent(pinning(), block.cid, options, { dagBytes: block.bytes.byteLength, writer, signal })
+    if (!hasLinks && blocks.length === 1)
+      return await pinContent(pinning(), cid, options, { dagBytes: sizeBytes, writer, signal })
 
     await writer.flush({ signal })
-    return await pinContent(pinning(), block.cid, options, { signal })
+    return await pinContent(pinning(), cid, options, { signal })
   }
 }

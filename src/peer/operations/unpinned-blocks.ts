@@ -1,4 +1,4 @@
-// Stores single blocks without a pin, within the capacity, for the blockstore and for `dag put`. They are loose blocks
+// Stores blocks without a pin, within the capacity, for the blockstore and for `dag put`. They are loose blocks
 // (src/content/store/loose-blocks.ts), which automatic collections keep.
 import type { CID } from 'multiformats/cid'
 import { abortable } from '../../base/abort.ts'
@@ -24,14 +24,20 @@ export class UnpinnedBlocks {
   }
 
   /** Durable when it resolves. Throws STORE_FULL. */
-  async put(block: Block, signal: AbortSignal): Promise<void> {
+  async put(blocks: readonly Block[], signal: AbortSignal): Promise<void> {
     const { store } = this.#deps
-    using _room = await this.#reserve(block.bytes.byteLength - store.heldSizeOf(block.cid), signal)
+    const newBytes = blocks.reduce((sum, { cid, bytes }) => sum + bytes.byteLength - store.heldSizeOf(cid), 0)
+    using _room = await this.#reserve(newBytes, signal)
 
     using lease = store.lease('blockstore', { isHeld: true })
     await using writer = store.writer(lease)
-    await writer.put(block, { signal })
-    await writer.flush({ rows: store.loose.prepareKeep(block.cid) })
+    for (const block of blocks) await writer.put(block, { signal })
+
+    const keeps = blocks.map(({ cid }) => store.loose.prepareKeep(cid))
+    const rows = (): void => {
+      for (const keep of keeps) keep()
+    }
+    await writer.flush({ rows })
   }
 
   /** Collects the deleted blocks now if `cid` (or, if undefined, any block) is deleted but not yet collected. */
@@ -50,7 +56,7 @@ export class UnpinnedBlocks {
   }
 
   /**
-   * Reserves capacity for a block, or throws STORE_FULL. A capacity of 0 sets no limit here: it only means that nothing
+   * Reserves capacity for blocks, or throws STORE_FULL. A capacity of 0 sets no limit here: it only means that nothing
    * is stored for others.
    */
   async #reserve(bytes: number, signal: AbortSignal): Promise<Disposable> {

@@ -78,6 +78,8 @@ const pinners = {
   addAll: ({ local }, options) => local.addAll([{ path: 'file', content: text() }], options),
   'dag.put': ({ peer, local }, options) =>
     peer.dag.put(peer === local ? `${text()}` : chunks(Buffer.from(`"${text()}"`)), options),
+  'dag.putAll': ({ peer, local }, options) =>
+    peer.dag.putAll(peer === local ? [`${text()}`] : chunks(Buffer.from(`"${text()}"`)), options),
   pinAdd: async ({ peer }, options) => peer.pinAdd((await peer.add(tree(), { pin: false })).cid, options),
   async importCar({ peer }, options) {
     const { cid } = await other.add(text(), { pin: false })
@@ -374,7 +376,7 @@ test('every method that pins has all the options of a pin, and a way to be teste
       name,
     )
   }
-  assert.equal(methods.length, 5)
+  assert.equal(methods.length, 6)
 })
 
 for (const [place, local] of Object.entries({ 'a member': member, 'an open peer': open }))

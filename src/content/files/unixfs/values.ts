@@ -22,27 +22,47 @@ export function blockOfValue(value: unknown): Block {
   return Block.of(codecs.dagCbor, bytes)
 }
 
+/** Throws if any part of `value` has a fault. `path` leads to `value`, through the objects in `parents`. */
+function requirePlain(value: unknown, path: string[] = [], parents: Set<unknown> = new Set()): void {
+  const fault = parents.has(value) ? 'contains itself' : faultOf(value)
+  if (fault) throw new Error(`${path.length > 0 ? `the property ${JSON.stringify(path.join('/'))}` : 'it'} ${fault}`)
+  if (typeof value !== 'object' || value === null || isBytesOrLink(value)) return
+
+  parents.add(value)
+  for (const [key, part] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
+    path.push(`${key}`)
+    requirePlain(key, path, parents)
+    requirePlain(part, path, parents)
+    path.pop()
+  }
+  parents.delete(value)
+}
+
+function isBytesOrLink(value: object): boolean {
+  if (Object.prototype.toString.call(value) === '[object Uint8Array]') return true
+  return 'multihash' in value && CID.asCID(value) !== null
+}
+
 /**
- * Rejects values that the encoder would change silently: it drops private fields and getters, and stores any typed
- * array as bytes.
+ * Why a value cannot be stored, apart from its properties. The encoder would change some silently: it drops private
+ * fields and getters, and stores any typed array as bytes.
  */
-function requirePlain(value: unknown): void {
-  if (typeof value === 'string' && !value.isWellFormed()) throw new Error('it has text that is not valid Unicode')
-  if (typeof value !== 'object' || value === null) return
-  if (Object.prototype.toString.call(value) === '[object Uint8Array]') return
-  if ('multihash' in value && CID.asCID(value)) return
+function faultOf(value: unknown): string | undefined {
+  if (typeof value === 'string') return value.isWellFormed() ? undefined : 'has text that is not valid Unicode'
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : `is ${value}`
+  if (typeof value === 'bigint') return value >= -(2n ** 64n) && value < 2n ** 64n ? undefined : 'exceeds 64 bits'
+  if (value === undefined) return 'is undefined; use null, or leave it out'
+  if (typeof value === 'boolean' || value === null) return undefined
+  if (typeof value !== 'object') return `is a ${typeof value}`
+  if (isBytesOrLink(value)) return undefined
 
   const prototype = Object.getPrototypeOf(value)
   // A plain object has `Object.prototype` (of any realm) or no prototype.
   const isPlain = Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null
-  if (!isPlain)
-    throw new Error(`it has an instance of ${value.constructor?.name}; use plain objects, arrays and Uint8Array`)
+  if (!isPlain) return `is an instance of ${value.constructor?.name}; use plain objects, arrays and Uint8Array`
 
   const looksLikeLink = '/' in value && (Object.keys(value).length === 1 || 'bytes' in value)
-  if (looksLikeLink) throw new Error("an object with the key '/' would be taken for a link; a link is a CID object")
-
-  const parts = Array.isArray(value) ? value : Object.entries(value).flat()
-  for (const part of parts) requirePlain(part)
+  return looksLikeLink ? "has the key '/', and would be taken for a link; a link is a CID object" : undefined
 }
 
 export function valueTooLarge(): CoreError {
@@ -62,13 +82,19 @@ export function valueOfBlock(block: Block): unknown {
   )
 }
 
-/** Accepts a byte order mark and surrounding white space, which editors add. Throws VALUE_INVALID. */
-export function valueOfJson(bytes: Uint8Array): unknown {
+/** Accepts a byte order mark, which editors add. Throws VALUE_INVALID. */
+export function textOfJson(bytes: Uint8Array): string {
   const hasUtf16Mark = bytes[0] === 0xff && bytes[1] === 0xfe
   const encoding = hasUtf16Mark ? 'utf-16le' : 'utf-8'
 
+  return orInvalid('this is not DAG-JSON', () => new TextDecoder(encoding, { fatal: true }).decode(bytes))
+}
+
+/** Accepts surrounding white space. Throws VALUE_INVALID. */
+export function valueOfJson(json: Uint8Array | string): unknown {
+  const text = (typeof json === 'string' ? json : textOfJson(json)).trim()
+
   return orInvalid('this is not DAG-JSON', () => {
-    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes).trim()
     // Parse as plain JSON first, because its error messages give the line and the column.
     JSON.parse(text)
     return dagJson.parse(text)

@@ -22,6 +22,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   export: ['ref'],
   import: [...pinOptions, 'pin'],
   'dag/put': [...pinOptions, 'pin'],
+  'dag/put-all': [...pinOptions, 'pin'],
   'dag/get': ['ref'],
   'pin/add': ['ref', ...pinOptions],
   'pin/set': ['ref', 'copies', 'all'],

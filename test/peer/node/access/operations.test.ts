@@ -47,6 +47,7 @@ const rows: Record<string, Row> = {
   ls: ['members', ref, 'NOT_DIRECTORY'],
   stat: ['members', ref],
   'dag.put': ['members', ({ own }) => [{ own }]],
+  'dag.putAll': ['members', ({ own }) => [[{ own }]]],
   'dag.get': ['members', ref, 'CODEC_UNSUPPORTED'],
   find: ['members', ref],
   exportCar: ['members', ref],
