@@ -22,6 +22,7 @@ export type {
   StatOptions,
 } from './api/content.ts'
 export type { DagPutOptions, DagStored, DagStoredAll } from './api/dag.ts'
+export type { DirEdited, DirEditOptions, DirPutOptions } from './api/dir.ts'
 export type { DiskInfo, RemovedDisk } from './api/disks.ts'
 export type { IpnsKeyInfo } from './api/ipns.ts'
 export type { KeyInfo } from './api/keys.ts'
@@ -45,6 +46,7 @@ export type {
   AddAllOptions,
   Content,
   CreatePeerOptions,
+  DirChange,
   Listener,
   Peer,
   ProtocolStream,

@@ -3,12 +3,13 @@
 // types are in src/interfaces/library/types.ts.
 import { contentOperations, pinning } from './content.ts'
 import { dagOperations } from './dag.ts'
+import { dirOperations } from './dir.ts'
 import { type Gives, type Operation, operation, positional } from './operation.ts'
 import { operations } from './operations.ts'
 import { type Fields, flag, optional, type Schema, text } from './schema.ts'
 
 /** Argument types that a JSON schema cannot describe. A `value` is passed on unchecked; the method validates it. */
-export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'value' | 'values'
+export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'changes' | 'value' | 'values'
 
 const kind = (name: Kind): Schema => ({ 'x-kind': name })
 
@@ -33,6 +34,10 @@ export const libraryOperations = {
     put: method('one', { value: kind('value') }, dagOperations.put.options),
     putAll: method('one', { values: kind('values') }, dagOperations.putAll.options),
     get: method('one', { ref: text() }),
+  },
+  dir: {
+    ...dirOperations,
+    edit: method('one', { ref: text(), changes: kind('changes') }, dirOperations.edit.options),
   },
   blockstore: {
     has: method('one', { cid }),

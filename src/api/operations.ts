@@ -7,6 +7,7 @@ import { serviceOperations } from './autostart.ts'
 import { clusterOperations } from './cluster.ts'
 import { contentOperations } from './content.ts'
 import { dagOperations } from './dag.ts'
+import { dirOperations } from './dir.ts'
 import { diskOperations } from './disks.ts'
 import { eventOperations } from './events.ts'
 import { folderOperations } from './folders.ts'
@@ -38,6 +39,7 @@ export const operations = {
   wait,
   setup,
   dag: dagOperations,
+  dir: dirOperations,
   names: nameOperations,
   ipns: ipnsOperations,
   folders: folderOperations,

@@ -13,6 +13,7 @@ const programGroups: Groups = {
     cat: 'write a file to stdout',
     ls: 'list a directory',
     stat: 'show the type and size of content',
+    dir: 'change a directory by its CID',
     dag: 'store and read DAG nodes, which link to other content',
     find: 'list the peers that provide a CID',
     provide: 'announce content in the open network, and wait for that',

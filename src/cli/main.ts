@@ -16,6 +16,7 @@ import { registerCar } from './commands/car.ts'
 import { registerCluster } from './commands/cluster.ts'
 import { registerConfig } from './commands/config.ts'
 import { registerDag } from './commands/dag.ts'
+import { registerDir } from './commands/dir.ts'
 import { registerDisks } from './commands/disks.ts'
 import { registerFolders } from './commands/folders.ts'
 import { registerIpns } from './commands/ipns.ts'
@@ -75,6 +76,7 @@ export function program(): Command {
     registerDisks,
     registerCar,
     registerDag,
+    registerDir,
     registerNames,
     registerIpns,
     registerFolders,

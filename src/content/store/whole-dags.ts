@@ -63,6 +63,15 @@ export class WholeDags implements KnownDags {
     }
   }
 
+  /** Makes garbage collection keep whatever is stored of a DAG, until the result is disposed of. It reads nothing. */
+  keep(cid: CID): Disposable {
+    const fetch = new TrackedFetch(this.#store, this.#entries, { isHeld: false })
+    this.#openFetches.add(fetch)
+    this.#relyOn(fetch, cid)
+
+    return { [Symbol.dispose]: () => void this.#openFetches.delete(fetch) }
+  }
+
   #skips(fetch: TrackedFetch, cid: CID): boolean {
     const { isHeld } = fetch
     if (!this.has(cid, { isHeld })) {
@@ -70,9 +79,13 @@ export class WholeDags implements KnownDags {
       return false
     }
 
-    fetch.skippedDags.push({ cid, isHeld })
-    this.#newlyRelied?.push({ cid, isHeld })
+    this.#relyOn(fetch, cid)
     return true
+  }
+
+  #relyOn({ skippedDags, isHeld }: TrackedFetch, cid: CID): void {
+    skippedDags.push({ cid, isHeld })
+    this.#newlyRelied?.push({ cid, isHeld })
   }
 
   /**

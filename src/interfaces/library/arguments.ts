@@ -11,6 +11,7 @@ import { type Fields, mayBeOmitted, type Schema } from '../../api/schema.ts'
 import { CodedError } from '../../base/errors.ts'
 import { faultOf, isObject } from '../../peer/http-client/check.ts'
 import { blockFrom, bytesFrom, contentFrom, itemsFrom } from './bytes.ts'
+import { changesFrom } from './dir-changes.ts'
 import { type ErrorCode, wrongArgument } from './errors.ts'
 import { entriesFrom } from './memory-entries.ts'
 import { isOptions, type Options } from './options.ts'
@@ -37,6 +38,7 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
   cid: cidFrom,
   iterable: itemsFrom,
   entries: entriesFrom,
+  changes: changesFrom,
   value: (value) => value,
   // An array is read synchronously, so that the caller may change its values right after the call.
   values: (value, what, signal) => (Array.isArray(value) ? value : itemsFrom(value, what, signal)),

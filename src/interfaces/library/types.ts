@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Added } from '../../api/content.ts'
 import type { DagPutOptions, DagStored, DagStoredAll } from '../../api/dag.ts'
+import type { DirEdited, DirEditOptions, DirPutOptions } from '../../api/dir.ts'
 import type { addAllOptions } from '../../api/library.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer as Operations } from '../../api/operations.ts'
@@ -20,6 +21,34 @@ type Items<T> = Iterable<T> | AsyncIterable<T>
 export type Content = Chunk | Blob | AsyncIterable<Chunk> | ReadableStream<Chunk>
 
 export type AddAllOptions = ObjectOf<typeof addAllOptions> & LongOptions
+
+/** A change of `dir.edit`. Paths are relative to the edited directory, and missing parents are created. */
+export type DirChange =
+  | {
+      /** The path of a file to write. It replaces a file, but not a directory. */
+      put: string
+      content: Content
+    }
+  | {
+      /** The path at which `target` appears. A file replaces a file, and a directory replaces a directory. */
+      link: string
+      /** A file or directory: a CID, a path below one, a label or a name. */
+      target: string | CID
+    }
+  | {
+      /** The path of a directory. If it exists, it stays as it is. */
+      makeDirectory: string
+    }
+  | {
+      /** The path of a file or directory to move. */
+      move: string
+      /** Its new path, which must not exist. */
+      to: string
+    }
+  | {
+      /** The path of a file, or of a directory to delete with its content. */
+      delete: string
+    }
 
 export interface TopicOptions extends Abortable {
   /**
@@ -82,7 +111,7 @@ type Exposed<T> = {
     : Exposed<T[K]>
 }
 
-type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | typeof Symbol.asyncDispose>>
+type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | 'dir' | typeof Symbol.asyncDispose>>
 
 /** Properties that earlier potluck versions exposed without documenting them. */
 export interface Undocumented {
@@ -129,6 +158,12 @@ export interface Peer extends Inherited {
     putAll(values: Items<unknown>, options?: DagPutOptions): Promise<DagStoredAll>
     /** A path selects a value inside the node, and follows links. `T` is not checked. */
     get<T = unknown>(ref: string | CID, options?: LongOptions): Promise<T>
+  }
+  readonly dir: {
+    /** Applies the changes in order, all or none, and pins the resulting directory. The original stays as it is. */
+    edit(ref: string | CID, changes: readonly DirChange[], options?: DirEditOptions): Promise<DirEdited>
+    /** Adds `source` as `add` does (a string is a local path), and puts it at the path `to` in the directory. */
+    put(ref: string | CID, source: Content, to: string, options?: DirPutOptions): Promise<DirEdited>
   }
   readonly blockstore: Blockstore
   readonly topics: {

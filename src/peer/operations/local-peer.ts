@@ -104,6 +104,7 @@ function publicParts(parts: PeerParts) {
     names: parts.names,
     ipns: parts.ipns,
     dag: parts.dag,
+    dir: parts.dir,
     folders: parts.folders,
     mounts: parts.mounts,
     kits: parts.kits,

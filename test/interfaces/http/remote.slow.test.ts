@@ -24,6 +24,7 @@ const localOperations = [
 /** The options of offered operations that stay local, each with a valid value. */
 const localOptions = {
   add: { reference: true, hidden: true, ignore: 'a', preserveMode: true, preserveMtime: true },
+  'dir/put': { hidden: true, ignore: 'a', preserveMode: true, preserveMtime: true },
   stat: { offline: true },
   'pin/add': { public: true },
   'pin/set': { lower: true },

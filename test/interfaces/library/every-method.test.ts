@@ -44,7 +44,7 @@ async function furnished(t) {
   const byName = { ref: cid, id: '/x', entries: [{ path: 'x', content: 'x' }], pairs: [block], cids: [block.cid] }
   const sample = ([name, schema]) => {
     if (schema.format === 'absolute-path') return mkdtempSync(join(directory, 'x'))
-    const byKind = { cid: block.cid, block: block.bytes, integer: 1, array: [], values: [] }
+    const byKind = { cid: block.cid, block: block.bytes, integer: 1, array: [], values: [], changes: [] }
     return byName[name] ?? byKind[schema['x-kind'] ?? schema.type] ?? schema.enum?.[0] ?? 'x'
   }
   const isNeeded = ([, schema]) => !mayBeOmitted(schema) || schema.format !== undefined

@@ -35,7 +35,8 @@ export async function addEntries(
   return { ...root!, skipped: 0, hidden: 0, misnamed: 0 }
 }
 
-function namesIn(givenPath: string): string[] {
+/** The names in a path below a directory. Throws NAME_INVALID and TOO_DEEP. */
+export function namesIn(givenPath: string): string[] {
   // Remove a leading `/` or `./`.
   const path = givenPath.replace(/^\.?\//, '')
   if (!path.isWellFormed()) throw new FilesError('NAME_INVALID', 'a path must be valid Unicode')

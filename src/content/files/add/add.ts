@@ -54,6 +54,8 @@ export interface Added {
   sizeBytes: number
   /** The total size of the distinct blocks, counted as in `measureDag`. */
   dagBytes: number
+  /** The size that a link to the root states. */
+  tsize: number
   /** Blocks given to the writer. */
   blocks: number
   /** Files and symbolic links. */
@@ -164,7 +166,7 @@ function leavingOut({ ignore = [], isIgnored = ignoring(ignore), hidden = false 
 
 function resultOf(run: AddRun, path: string, root: Part): Added {
   const { blocks, files, sizeBytes, dagBytes, skipped, hidden, misnamed } = run
-  return { cid: root.cid, path, sizeBytes, dagBytes, blocks, files, skipped, hidden, misnamed }
+  return { cid: root.cid, tsize: root.tsize, path, sizeBytes, dagBytes, blocks, files, skipped, hidden, misnamed }
 }
 
 async function wrapInDirectory(run: AddRun, { cid, tsize }: Part, path: string): Promise<Part> {

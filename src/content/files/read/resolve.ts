@@ -104,19 +104,30 @@ async function follow(
     )
 
   const name = ref.path[depth]!
-  // Given a name, `unixfsOf` keeps only the links whose names begin with its bytes. Do not pass a name with U+FFFD: it
-  // may stand for a link name with invalid UTF-8, which matches only after decoding.
-  const node = unixfsOf(block, name.includes('\ufffd') ? undefined : name)
+  const link = await linkNamed(reader, block, name, options)
+  if (link) return { cid: link.cid, used: 1 }
+
+  const node = unixfsOf(block, name)
   if (node.type === 'file') throw notFound(`there is no '${name}' in ${parent}: it is a file, not a directory`)
   if (node.type === 'symlink')
     throw notFound(`there is no '${name}' in ${parent}: it is a symbolic link, which paths do not follow`)
+  throw notFound(`there is no '${name}' in ${parent}`)
+}
 
-  const link =
-    node.type === 'shard'
-      ? await findInShards(reader, block, name, options)
-      : node.links.find((link) => link.name === name)
-  if (!link) throw notFound(`there is no '${name}' in ${parent}`)
-  return { cid: link.cid, used: 1 }
+/** The link to an entry of a directory, sharded or not. Undefined if there is none, as in a file. */
+export async function linkNamed(
+  reader: BlockReader,
+  block: Block,
+  name: string,
+  options: Abortable = {},
+): Promise<Link | undefined> {
+  // Given a name, `unixfsOf` keeps only the links whose names begin with its bytes. Do not pass a name with U+FFFD: it
+  // may stand for a link name with invalid UTF-8, which matches only after decoding.
+  const node = unixfsOf(block, name.includes('\ufffd') ? undefined : name)
+  if (node.type === 'file' || node.type === 'symlink') return undefined
+  if (node.type === 'shard') return await findInShards(reader, block, name, options)
+
+  return node.links.find((link) => link.name === name)
 }
 
 /** Descends through the shards of a directory. At each level, the next bits of the name's hash select a slot. */

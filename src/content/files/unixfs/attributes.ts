@@ -1,7 +1,7 @@
 // Encodes modes and modification times as in UnixFS 1.5: two optional fields at the end of a node's data, which
 // programs that do not know them skip. They are written only on request, since they change the CID. Pure.
 // Format: https://specs.ipfs.tech/unixfs/
-import { fields, varintField } from '../../../base/protobuf.ts'
+import { bytesField, fields, varintField } from '../../../base/protobuf.ts'
 import type { Attributes } from '../system/disk.ts'
 
 export interface KeptAttributes {
@@ -25,6 +25,16 @@ export function attributeBytes({ mode, mtimeNs }: KeptAttributes): Uint8Array {
   if (mtimeNs !== undefined) {
     const time = timeBytes(mtimeNs)
     pieces.push(Uint8Array.of(mtimeTag, time.length, ...time))
+  }
+  return Buffer.concat(pieces)
+}
+
+/** The fields of a node's data that encode its attributes, with every bit of the mode and the time. */
+export function attributeBytesIn(data: Uint8Array): Uint8Array {
+  const pieces: Uint8Array[] = []
+  for (const { number, value, bytes } of fields(data)) {
+    if (number === modeField) pieces.push(...varintField(modeField, value))
+    if (number === mtimeField) pieces.push(...bytesField(mtimeField, bytes))
   }
   return Buffer.concat(pieces)
 }

@@ -39,12 +39,14 @@ const digits = slotDigits(8)
 
 /**
  * The root after the changes. Undefined if the directory is not a HAMT of this profile, or may now be too small for
- * one; the caller must then rebuild it. Throws what reading and writing throw.
+ * one; the caller must then rebuild it. `attributes` is its encoded mode and time. Throws what reading and writing
+ * throw.
  */
 export async function changeHamt(
   deps: ChangeHamtDeps,
   root: UnixfsNode,
   changes: EntryChanges,
+  attributes: Uint8Array,
 ): Promise<Part | undefined> {
   const links = shardLinks(deps.profile, root)
   if (!links) return undefined
@@ -56,11 +58,11 @@ export async function changeHamt(
   // The directory was large enough for a HAMT before, so it has to be measured only if it may have shrunk.
   const staysSharded = context.grownBytes >= 0 || (await isLarge(deps, newLinks))
   if (!staysSharded) return undefined
-  return await putLevel(deps, newLinks)
+  return await putLevel(deps, newLinks, attributes)
 }
 
-async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[]): Promise<Part> {
-  const block = levelBlock(profile, links)
+async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[], attributes?: Uint8Array): Promise<Part> {
+  const block = levelBlock(profile, links, attributes)
   await writer.put(block)
   return partOf(block, 0, links)
 }

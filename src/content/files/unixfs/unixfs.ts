@@ -10,7 +10,7 @@ import { varintField } from '../../../base/protobuf.ts'
 import { Block, CoreError, codecs, digestOf, type LentMemory, sha256Code } from '../../../core/block.ts'
 import { FilesError } from '../errors.ts'
 import type { Attributes } from '../system/disk.ts'
-import { attributesIn } from './attributes.ts'
+import { attributeBytesIn, attributesIn } from './attributes.ts'
 import { decodePb, encodePb, type Link } from './dag-pb.ts'
 import { decodedAs } from './links.ts'
 import type { Profile } from './profiles.ts'
@@ -78,6 +78,13 @@ export function unixfsOf(block: Block, namePrefix?: string): UnixfsNode {
 export function attributesOf(block: Block): Attributes {
   const data = block.cid.code === codecs.dagPb ? decodedAs(block, decodePb).data : undefined
   return data ? attributesIn(data) : {}
+}
+
+/** The encoded mode and time of a UnixFS node, for a node that takes its place. */
+export function attributeBytesOf(block: Block): Uint8Array {
+  // No name begins with a slash, so this prefix saves decoding the links.
+  const { data } = decodedAs(block, (bytes) => decodePb(bytes, '/'))
+  return attributeBytesIn(data ?? noBytes)
 }
 
 /** Decodes the data field of a dag-pb node. Undefined if it is not UnixFS. */

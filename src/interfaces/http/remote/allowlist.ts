@@ -24,6 +24,8 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   'dag/put': [...pinOptions, 'pin'],
   'dag/put-all': [...pinOptions, 'pin'],
   'dag/get': ['ref'],
+  'dir/edit': ['ref', 'changes', ...pinOptions, 'profile'],
+  'dir/put': ['ref', 'to', ...pinOptions, 'profile'],
   'pin/add': ['ref', ...pinOptions],
   'pin/set': ['ref', 'copies', 'all'],
   'pin/rm': ['ref', 'force'],
@@ -49,7 +51,10 @@ export const remoteRoutes: readonly NamedOperation[] = listOperations(operations
 export function narrowed({ name, operation }: NamedOperation): NamedOperation {
   const { path, body } = operation
   const options = Object.entries(operation.options as Fields).filter(([option]) => allowed[path]!.includes(option))
-  const positionalArgs = body === undefined ? operation.positional : positional({ [body]: bytes('the request body') })
+  const positionalArgs = positional({
+    ...operation.positional.fields,
+    ...(body !== undefined && { [body]: bytes('the request body') }),
+  })
 
   return { name, operation: { ...operation, positional: positionalArgs, options: Object.fromEntries(options) } }
 }

@@ -5,6 +5,7 @@ import type { RoutingIndex } from '../../../core/routing-index.ts'
 import { IpnsKeys } from '../../ipns/keys.ts'
 import { PublicNames } from '../../ipns/public-names.ts'
 import { Dag } from '../dag.ts'
+import { Dir } from '../dir/dir.ts'
 import { peerIpns } from '../ipns.ts'
 import { peerNames } from '../names.ts'
 import { Reading } from '../reading.ts'
@@ -23,10 +24,11 @@ export interface ContentParts {
   unpinned: UnpinnedBlocks
   replacements: PinReplacements
   dag: Dag
+  dir: Dir
 }
 
 export function assembleContent({ ports, state, operations, activities }: PeerBase): ContentParts {
-  const { store, readable, environment, hubPort, clock, random, log } = ports
+  const { home, store, readable, environment, hubPort, clock, random, log } = ports
   const { config, online, needOnline, follow, pinning } = state
 
   const reading = new Reading({ readable, operations, config, online })
@@ -49,6 +51,7 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
   const unpinned = new UnpinnedBlocks({ store, environment, operations, capacity: () => config().capacity })
   const replacements = new PinReplacements({ store, readable, needOnline, pinning, clock, log })
   const dag = new Dag({ readable, operations, needOnline, pinning, reading, unpinned, replacements })
+  const dir = new Dir({ home, store, readable, environment, operations, needOnline, pinning, reading, replacements })
 
-  return { reading, routing, names, ipns, ipnsKeys: keys, publicNames, unpinned, replacements, dag }
+  return { reading, routing, names, ipns, ipnsKeys: keys, publicNames, unpinned, replacements, dag, dir }
 }

@@ -49,6 +49,8 @@ const rows: Record<string, Row> = {
   'dag.put': ['members', ({ own }) => [{ own }]],
   'dag.putAll': ['members', ({ own }) => [[{ own }]]],
   'dag.get': ['members', ref, 'CODEC_UNSUPPORTED'],
+  'dir.edit': ['members', ({ cid }) => [cid, []], 'NOT_DIRECTORY'],
+  'dir.put': ['members', ({ cid, own }) => [cid, content(own), own], 'NOT_DIRECTORY'],
   find: ['members', ref],
   exportCar: ['members', ref],
   importCar: ['members', () => [content('')], 'CAR_INVALID'],

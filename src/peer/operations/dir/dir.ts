@@ -1,0 +1,81 @@
+// `dir edit` and `dir put`: change a directory by its CID, and pin the result.
+import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '../../../api/dir.ts'
+import { counted } from '../../../core/units.ts'
+import { requireNoMount } from '../../mounts/places.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import type { Operations } from '../in-flight.ts'
+import { streamNote, withNote } from '../pin-notes.ts'
+import { copiesAdded, type PinningDeps, pinContent, requireValidPinRequest, waitForCopies } from '../pins.ts'
+import type { PinReplacements } from '../replace/replacements.ts'
+import { type Change, readChanges, readPath } from './changes.ts'
+import { type EditOptions, EditRun, type EditRunDeps } from './edit-run.ts'
+
+interface DirDeps extends EditRunDeps, Pick<OnlineDeps, 'environment'> {
+  operations: Operations
+  pinning: () => PinningDeps
+  replacements: PinReplacements
+}
+
+export class Dir {
+  readonly #deps: DirDeps
+
+  constructor(deps: DirDeps) {
+    this.#deps = deps
+  }
+
+  edit(ref: string, changes: RequestedChange[], options: DirEditOptions = {}): Promise<DirEdited> {
+    return this.#deps.operations.run(options, async (signal) => {
+      return await this.#edit(ref, readChanges(changes), { ...options, signal })
+    })
+  }
+
+  /** A string as `source` is a path on this machine. */
+  put(
+    ref: string,
+    source: string | AsyncIterable<Uint8Array>,
+    to: string,
+    options: DirPutOptions = {},
+  ): Promise<DirEdited> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const path = readPath(to, 'the path')
+      if (typeof source === 'string') await requireNoMount(this.#deps, source, 'put a copy that is outside it')
+
+      const edited = await this.#edit(ref, [{ kind: 'put', path, source }], { ...options, signal })
+      return typeof source === 'string' ? edited : withNote(edited, streamNote(options))
+    })
+  }
+
+  #edit(ref: string, changes: readonly Change[], options: EditOptions): Promise<DirEdited> {
+    // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
+    return this.#deps.replacements.around(options, (pinOptions) => this.#replicate(ref, changes, pinOptions))
+  }
+
+  async #replicate(ref: string, changes: readonly Change[], options: EditOptions): Promise<DirEdited> {
+    const online = this.#deps.needOnline()
+    const pinning = this.#deps.pinning()
+    requireValidPinRequest(pinning, options)
+
+    const { cid, pinned, leftOut } = await this.#pin(ref, changes, options)
+    const settled = await waitForCopies(pinning, cid, options, { ...options, pinned })
+    if (options.offload) online.collectSoon()
+
+    return withNote<DirEdited>({ cid: cid.toString(), ...copiesAdded(settled ?? pinned) }, leftOutNote(leftOut))
+  }
+
+  /** One lease lasts from the first read to the pin. */
+  async #pin(ref: string, changes: readonly Change[], options: EditOptions) {
+    await using run = new EditRun(this.#deps, options)
+
+    const cid = await run.apply(ref, changes)
+    const pinned = await pinContent(this.#deps.pinning(), cid, options, { signal: options.signal })
+    return { cid, pinned, leftOut: run.leftOut }
+  }
+}
+
+function leftOutNote({ hidden, skipped }: EditRun['leftOut']): string | undefined {
+  const parts = []
+  if (hidden > 0) parts.push(counted(hidden, 'hidden entry', 'hidden entries'))
+  if (skipped > 0) parts.push(counted(skipped, 'entry that cannot be stored', 'entries that cannot be stored'))
+
+  return parts.length > 0 ? `left out of the source: ${parts.join(' and ')}` : undefined
+}
