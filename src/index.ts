@@ -11,6 +11,7 @@ export type {
   Added,
   AddOptions,
   CatOptions,
+  Difference,
   Entry,
   Found,
   GetOptions,

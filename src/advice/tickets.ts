@@ -11,3 +11,6 @@ export const onlyForGet = `a ticket works only with '${commands.get('TICKET')}' 
 export const insteadOfInvite = `an invite is for your own machines. To give another person some files or one folder, use '${commands.send('PATH')}' or '${commands.linkTicket('FOLDER')}'`
 
 export const reachFurther = `for a guest elsewhere, it needs a forwarded port, a hub ('${commands.inviteHub()}') or the rendezvous ('${commands.configRendezvous('public')}')`
+
+export const sinceWithTicket =
+  "a ticket offers only its current version, so 'since' does not apply; use 'follow', or 'overwrite' with 'delete'"

@@ -84,8 +84,8 @@ const getResult = object({
   size: count('content bytes'),
   seconds: number(),
   sources: record(count(), 'bytes received from each peer; empty if all content was local'),
-  removed: optional(count('files that `delete` removed')),
-  foreign: optional(list(text(), 'the first paths that are not part of the content and that `delete` kept')),
+  removed: optional(count('files that `delete` or `since` removed')),
+  foreign: optional(list(text(), 'the first paths that differ from the content and that `delete` or `since` kept')),
   setAside: optional(list(text(), 'with `follow`: the new paths of your own files whose places were needed')),
 })
 export type Got = TypeOf<typeof getResult>
@@ -97,6 +97,15 @@ const entry = object({
   type: text(),
 })
 export type Entry = TypeOf<typeof entry>
+
+const difference = object({
+  path: text('the path below the two REFs; empty for the REFs themselves'),
+  change: word(['added', 'changed', 'deleted']),
+  type: word(['file', 'directory', 'symlink', 'node'], 'its type in the new version, or in the old one if deleted'),
+  before: nullable(text(), 'its CID in the old version; null if it was added'),
+  after: nullable(text(), 'its CID in the new version; null if it was deleted'),
+})
+export type Difference = TypeOf<typeof difference>
 
 const stat = object({
   cid: text(),
@@ -157,6 +166,8 @@ export const contentOperations = {
       ),
       overwrite: optional(flag('replace existing files whose content differs; otherwise they cause an error')),
       delete: optional(flag('delete unmodified files written by an earlier `get` that the source no longer has')),
+      /** The version that `output` has now. Only what differs from it is fetched, written and deleted. */
+      since: optional(text('the REF that the output directory has now; only what differs is written or deleted')),
       preserveMode: optional(flag('restore stored permissions; default: only for a ticket')),
       preserveMtime: optional(flag('restore stored modification times; default: only for a ticket')),
       password: optional(text('the password of a ticket')),
@@ -185,6 +196,18 @@ export const contentOperations = {
     options: { recursive: optional(flag('include subdirectories')) },
     gives: 'many',
     result: entry,
+  }),
+  /** Yields each path that differs between two versions, and reads only those. */
+  diff: operation({
+    path: 'diff',
+    summary: 'List the paths that differ between two versions of a directory',
+    allows: 'read',
+    positional: positional<[oldRef: string, newRef: string]>({
+      old: text('the REF of the old version'),
+      new: text('the REF of the new version'),
+    }),
+    gives: 'many',
+    result: difference,
   }),
   stat: operation({
     path: 'stat',

@@ -12,6 +12,7 @@ const programGroups: Groups = {
     get: 'fetch a file or directory to disk',
     cat: 'write a file to stdout',
     ls: 'list a directory',
+    diff: 'list the paths that differ between two versions',
     stat: 'show the type and size of content',
     dir: 'change a directory by its CID',
     dag: 'store and read DAG nodes, which link to other content',

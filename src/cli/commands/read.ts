@@ -1,7 +1,8 @@
-// `potluck get`, `cat`, `ls`, `stat` and `find`: read content from the store or from other peers, and find its
+// `potluck get`, `cat`, `ls`, `diff`, `stat` and `find`: read content from the store or from other peers, and find its
 // providers.
 
 import { resolve } from 'node:path'
+import { sinceWithTicket } from '../../advice/tickets.ts'
 import { hasTicket, isForGuest } from '../../core/input/pasted-message.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
@@ -18,6 +19,7 @@ export const registerRead: Register = (parent) => {
   registerGet(parent)
   registerCat(parent)
   registerLs(parent)
+  registerDiff(parent)
   registerStat(parent)
   registerFind(parent)
 }
@@ -34,6 +36,7 @@ const registerGet: Register = (parent) =>
         '--delete',
         'delete files written by an earlier get that the source no longer has; files you added or changed are kept',
       ],
+      ['--since <old>', 'update a directory that has the REF OLD: fetch, write and delete only what differs'],
       ['--preserve-mode', "restore the permissions stored by 'add --preserve-mode'"],
       ['--preserve-mtime', "restore the modification times stored by 'add --preserve-mtime'"],
       maxSizeFlag,
@@ -45,6 +48,7 @@ const registerGet: Register = (parent) =>
       'potluck get bafy… -o photos',
       'potluck get team/handbook',
       'potluck get team/site -o /srv/site --overwrite --delete     update a mirror',
+      'potluck get team/site -o /srv/site --since bafy…             the same, at the cost of the change',
       'potluck get /ipns/k51…/2024',
       'potluck get potluckticket1-…                                 what another person has sent',
     ],
@@ -54,6 +58,8 @@ const registerGet: Register = (parent) =>
 async function get(context: Context, words: string[], flags: Record<string, unknown>): Promise<void> {
   const ref = refIn(words)
   if (isForGuest(ref, flags)) {
+    if (flags.since !== undefined) throw new NodeError('REQUEST_INVALID', sinceWithTicket)
+
     const { getTicket } = await import('./get-ticket.ts')
     return await getTicket(context, ref, flags)
   }
@@ -70,6 +76,8 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
     )
   if (target !== 'place' && flags.public)
     throw new NodeError('REQUEST_INVALID', '--public needs a file or directory as output')
+  if (target !== 'place' && flags.since !== undefined)
+    throw new NodeError('REQUEST_INVALID', '--since needs a directory as output')
 
   await using peer = await context.readingPeer('get')
   if (target !== 'place') {
@@ -92,6 +100,7 @@ function writeOptionsOf(flags: Record<string, unknown>) {
     overwrite: flags.overwrite === true,
     ...(flags.public === true && { public: true }),
     ...(flags.delete === true && { delete: true }),
+    ...(flags.since !== undefined && { since: flags.since as string }),
     preserveMode: flags.preserveMode === true,
     preserveMtime: flags.preserveMtime === true,
   }
@@ -130,6 +139,21 @@ const registerLs: Register = (parent) =>
         const name = entry.type === 'directory' ? `${shown}/` : shown
         const size = entry.size === null ? '-' : formatSize(entry.size)
         await output.result(entry, `${entry.cid}  ${size.padStart(10)}  ${name}`)
+      }
+    }),
+  })
+
+const registerDiff: Register = (parent) =>
+  define(parent, {
+    name: 'diff',
+    args: '<old> <new>',
+    summary: 'list the paths that were added, changed or deleted between two REFs; it reads only what differs',
+    examples: ['potluck diff bafy… team/site', 'potluck --json diff bafy…/2024 bafy…/2024'],
+    action: onReadingPeer('diff', async ({ peer, output, signal }, [before = '', after = '']) => {
+      for await (const difference of peer.diff(before, after, { signal })) {
+        const shown = oneLine(difference.path) || '.'
+        const path = difference.type === 'directory' ? `${shown}/` : shown
+        await output.result(difference, `${difference.change.padEnd(7)}  ${path}`)
       }
     }),
   })

@@ -29,7 +29,7 @@ const codes: Record<string, ErrorCode> = {
 }
 
 /** The arguments that take a CID object as well as text. */
-const cidArguments = ['ref', 'replaces']
+const cidArguments = ['ref', 'replaces', 'old', 'new', 'since']
 
 /** The readers of arguments that are not JSON values. The schema of such an argument names its kind in `x-kind`. */
 const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) => unknown> = {

@@ -1,6 +1,6 @@
 // The types of the library's peer. Everything here is public API, so no type exposes libp2p or the peer's internals.
 import type { CID } from 'multiformats/cid'
-import type { Added } from '../../api/content.ts'
+import type { Added, Difference } from '../../api/content.ts'
 import type { DagPutOptions, DagStored, DagStoredAll } from '../../api/dag.ts'
 import type { DirEdited, DirEditOptions, DirPutOptions } from '../../api/dir.ts'
 import type { addAllOptions } from '../../api/library.ts'
@@ -111,7 +111,7 @@ type Exposed<T> = {
     : Exposed<T[K]>
 }
 
-type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | 'dir' | typeof Symbol.asyncDispose>>
+type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | 'dir' | 'diff' | typeof Symbol.asyncDispose>>
 
 /** Properties that earlier potluck versions exposed without documenting them. */
 export interface Undocumented {
@@ -151,6 +151,8 @@ export interface Peer extends Inherited {
    * is a directory.
    */
   addAll(entries: Items<{ path: string; content?: Content }>, options?: AddAllOptions): Promise<Added>
+  /** Yields each path that differs between two versions, and reads only those. */
+  diff(oldRef: string | CID, newRef: string | CID, options?: LongOptions): AsyncGenerator<Difference>
   readonly dag: {
     /** Stores a value as DAG-CBOR, and pins it with everything that its `CID` objects link to. */
     put(value: unknown, options?: DagPutOptions): Promise<DagStored>

@@ -2,7 +2,7 @@
 // online, from the providers of the root. Without a running peer, a missing block fails with advice to start one.
 
 import { stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Added, AddOptions, GetOptions, Got } from '../../api/content.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -11,12 +11,15 @@ import { useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { addPath, addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
+import type { Tree } from '../../content/files/read/diff.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { profileNamed } from '../../content/files/unixfs/profiles.ts'
-import { clearEarlier } from '../../content/files/write/earlier.ts'
+import { type Cleared, clearEarlier, Obstacles } from '../../content/files/write/earlier.ts'
+import { lastGetRow } from '../../content/files/write/folder-notes.ts'
 import { linksBesidesPieces } from '../../content/files/write/leaf-groups.ts'
 import { PlacedFiles } from '../../content/files/write/placed.ts'
-import { type WriteOptions, writeTo } from '../../content/files/write/write.ts'
+import { updateDirectory } from '../../content/files/write/update.ts'
+import { type WriteOptions, type Written, writeTo } from '../../content/files/write/write.ts'
 import type { WrittenPieces } from '../../content/files/write/written-pieces.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import type {
@@ -213,6 +216,8 @@ interface WriteContentDeps {
 
 interface WriteContentOptions extends GetOptions, Pick<WriteOptions, 'attributesAt' | 'limitAttributes'> {
   name: string
+  /** The content that `since` names. */
+  before?: Tree | undefined
   requirePlace?: (path: string) => Promise<void>
 }
 
@@ -220,12 +225,11 @@ interface WriteContentOptions extends GetOptions, Pick<WriteOptions, 'attributes
 export async function writeContent(
   content: Content,
   resolved: Ref,
-  { table, pieces, clock, random }: WriteContentDeps,
+  deps: WriteContentDeps,
   options: WriteContentOptions,
 ): Promise<Got> {
-  const { output, name, requirePlace, maxSize, delete: deletesEarlier = false, signal, onProgress } = options
-  const { overwrite = false, preserveMode, preserveMtime, attributesAt, limitAttributes } = options
-  const startMs = clock.monotonicMs()
+  const { output, name, requirePlace, maxSize, before, signal } = options
+  const startMs = deps.clock.monotonicMs()
 
   const target = await resolvePath(content, resolved, { signal })
   if (maxSize !== undefined) {
@@ -235,43 +239,50 @@ export async function writeContent(
   }
 
   // Prefetch the directory structure, which is faster in one batch. File contents are written as they arrive.
-  await content.prefetch(target.cid, { signal, linksOf: linksBesidesPieces })
+  if (!before) await content.prefetch(target.cid, { signal, linksOf: linksBesidesPieces })
 
-  const path = await pathToWrite({ output, name, isFile: target.type === 'file' })
+  const path = resolve(await pathToWrite({ output, name, isFile: target.type === 'file' }))
   await requirePlace?.(path)
 
-  const placedFiles = new PlacedFiles()
-  const written = await writeTo({ reader: content, random, pieces }, target.cid, path, {
-    signal,
-    onProgress,
-    overwrite,
-    preserveMode,
-    preserveMtime,
-    attributesAt,
-    limitAttributes,
-    placed: placedFiles,
-  })
+  const after = { reader: content, root: target.cid }
+  let written: Written & Partial<Cleared>
+  if (before) written = await updateDirectory(deps, { before, after }, path, options)
+  else if (target.type === 'directory') written = await writeDirectory(deps, after, path, options)
+  else written = await writeTo({ ...deps, reader: content }, target.cid, path, options)
 
-  // Record which files were written. If asked to, delete those of an earlier `get` that no longer belong there.
-  let cleared: Awaited<ReturnType<typeof clearEarlier>> | undefined
-  if (target.type === 'directory') {
-    const directory = await content.get(target.cid, { signal })
-    cleared = await clearEarlier({ reader: content, table, random }, directory, written.path, {
-      placed: placedFiles,
-      remove: deletesEarlier,
-      signal,
-    })
-  }
-
+  const { removed, foreign } = written
   return {
     cid: target.cid.toString(),
     path: written.path,
     size: written.sizeBytes,
-    seconds: (clock.monotonicMs() - startMs) / 1000,
+    seconds: (deps.clock.monotonicMs() - startMs) / 1000,
     sources: content.report().sources,
     // What was cleared is reported only if the caller has asked for the deletion.
-    ...(deletesEarlier && cleared),
+    ...((options.delete || before) && foreign && { removed, foreign }),
   }
+}
+
+/** Writes a whole directory and records its files. With `delete`, removes the obsolete ones of an earlier `get`. */
+async function writeDirectory(
+  { table, pieces, random }: WriteContentDeps,
+  { reader, root }: Tree,
+  path: string,
+  options: WriteContentOptions,
+): Promise<Written & Cleared> {
+  const { delete: remove = false, signal } = options
+  const lastGet = { root, since: undefined }
+  await table.write([lastGetRow(path, { ...lastGet, isDone: false })])
+
+  const placed = new PlacedFiles()
+  const obstacles = new Obstacles({ reader, table, random }, { placed, signal })
+  const removeObstacle = remove ? (obstacle: string) => obstacles.remove(obstacle) : undefined
+  const written = await writeTo({ reader, random, pieces }, root, path, { ...options, placed, removeObstacle })
+
+  const directory = await reader.get(root, { signal })
+  const cleared = await clearEarlier({ reader, table, random }, directory, path, { placed, remove, signal })
+  await table.write([lastGetRow(path, { ...lastGet, isDone: true })])
+
+  return { ...written, ...cleared, removed: cleared.removed + obstacles.removed }
 }
 
 /** Like `cp`: if the destination of a file is a directory, the file is written into it under its own name. */

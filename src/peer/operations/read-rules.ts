@@ -12,7 +12,7 @@ import type { NameResolvers } from './refs.ts'
  * Operations that use each block as it arrives, so that fetched blocks need only be cached. For other operations, the
  * lease keeps stored blocks until the operation ends.
  */
-export const cacheOnlyReads = new Set(['cat', 'ls', 'gateway', 'link download'])
+export const cacheOnlyReads = new Set(['cat', 'ls', 'diff', 'gateway', 'link download'])
 
 /** Operations that would reveal a CID to other machines, and so are refused for content of private folders. */
 export const revealingOperations = new Set(['pin add', 'pin rm', 'pin restore', 'status', 'provide'])

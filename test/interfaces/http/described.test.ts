@@ -56,6 +56,7 @@ test('every operation answers as it is described', async () => {
   const { cid } = answer as { cid: string }
   const calls: Record<string, object> = {
     get: { ref: cid, output: join(directory, 'copy') },
+    diff: { old: 'bafkqaaa', new: cid },
     ls: { ref: cid, recursive: true },
     find: { ref: cid },
     'pin/add': { ref: cid, copies: 2 },

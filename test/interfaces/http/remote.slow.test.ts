@@ -177,6 +177,11 @@ scenario('a private folder is answered for like one that does not exist', async 
       assert.deepEqual(hidden, missing, `${operation.path} ${pair}`)
     }
 
+  const diff = (args) => call(operations.diff, { old: 'bafkqaaa', new: 'bafkqaaa', ...args }).then(outcomeOf)
+  for (const side of ['old', 'new'])
+    for (const [hidden, missing] of Object.entries(pairs))
+      assert.deepEqual(await diff({ [side]: hidden }), await diff({ [side]: missing }), `diff ${side} ${hidden}`)
+
   const link = (target) => call(operations.dag.put, {}, { body: JSON.stringify([{ '/': target }]) }).then(outcomeOf)
   assert.deepEqual(await link(cid), await link(absent.cid))
 

@@ -63,7 +63,7 @@ const allowed: Record<string, Row> = {
 }
 
 const denied = `
-  add get cat stat ls find export import dag/put dag/put-all dag/get dir/edit dir/put pin/add pin/set pin/rm pin/restore pin/ls pin/orphans gc verify wait
+  add get cat stat ls diff find export import dag/put dag/put-all dag/get dir/edit dir/put pin/add pin/set pin/rm pin/restore pin/ls pin/orphans gc verify wait
   peers connect members machines leave forget recover invite role join join/preview invite/preview setup/apply rotate doctor config stop stop/check ui
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
   ipns/watch ipns/create ipns/import ipns/export ipns/ls ipns/rm

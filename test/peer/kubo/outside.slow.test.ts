@@ -41,6 +41,21 @@ test('get writes a path or an IPNS name of the open network, and stores nothing 
   assert.deepEqual(await readdir(path('member/outside')), [])
 })
 
+test('a mirror of the open network follows a change of type, with and without `since`', async (t) => {
+  const { member, stranger, path } = await memberAndStranger(t)
+  const asFile = await stranger.addAll([{ path: 'about', content: 'one' }])
+  const asDirectory = await stranger.addAll([{ path: 'about/index.html', content: 'two' }])
+  const options = { output: path('site'), public: true, delete: true }
+
+  await member.get(asFile.cid, options)
+  await member.get(asDirectory.cid, { ...options, since: asFile.cid })
+  assert.equal(await readFile(path('site/about/index.html'), 'utf8'), 'two')
+
+  await member.get(asFile.cid, options)
+  assert.equal(await readFile(path('site/about'), 'utf8'), 'one')
+  assert.equal((await member.status()).store.blocks, 0)
+})
+
 test('pin add replicates it, publishes nothing, and asks nobody once the cluster has it', async (t) => {
   const { member, stranger, start } = await memberAndStranger(t)
   await (await start('second')).join((await member.invite()).line)

@@ -67,6 +67,7 @@ const comparisons = {
 function argumentsOf(name, { positional }, { cids, record, self }) {
   const fields = Object.keys(positional?.fields ?? {}).join()
   if (name === 'names.resolve' || name === 'ipns.watch') return [[self]]
+  if (name === 'diff') return [[cids[0], cids[1]], ...folders.map((folder) => [names[0], `${folder}/dir`])]
   if (name === 'dag.get') return [[record], ['record']]
   if (name.startsWith('folders.') && fields) {
     const file = ['folders.files', 'folders.browse', 'folders.zip'].includes(name) ? 'dir' : 'dir/first'

@@ -9,9 +9,11 @@ import { codecs, matches } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { diskError, FilesError } from '../errors.ts'
+import type { TreeEntry } from '../read/diff.ts'
 import { leavesOf } from '../read/read.ts'
 import type { Stats } from '../system/disk.ts'
 import { closeFile, describe, makeLink, openToRead, readAt, readLink, remove } from '../system/disk.ts'
+import { unixfsOf } from '../unixfs/unixfs.ts'
 import { temporaryPath, writeWhole } from './temporary.ts'
 
 /** True if the path, whose `lstat` result is `stats`, is a file with this content. */
@@ -42,6 +44,21 @@ export async function hasContent(
   } finally {
     await closeFile(descriptor, path)
   }
+}
+
+/** Like `hasContent`, for an entry of any type. The contents of a directory are not compared. */
+export async function hasEntry(
+  reader: BlockReader,
+  { cid, path, type, sizeBytes = 0 }: TreeEntry & { path: string },
+  stats: Stats | undefined,
+  options: Abortable,
+): Promise<boolean> {
+  if (type === 'file') return await hasContent(reader, { cid, path, sizeBytes }, stats, options)
+  if (type === 'directory') return stats?.isDirectory() === true
+  if (!stats?.isSymbolicLink()) return false
+
+  const node = unixfsOf(await reader.get(cid, options))
+  return node.type === 'symlink' && Buffer.compare(await readLink(path), node.target) === 0
 }
 
 /** Throws TARGET_EXISTS or SPECIAL_FILE unless a file may take the place of what is there. */

@@ -1,17 +1,16 @@
 // Removes files that an earlier `get` wrote to a directory and that the content no longer has, for `get --delete`. A
 // fingerprint of every written file is recorded, and only files that still match theirs are deleted. Files that the
-// user has added, changed or renamed are kept and reported. A fingerprint is called a *mark*, and the table row with
-// the marks of one directory is its *note*.
+// user has added, changed or renamed are kept and reported. folder-notes.ts has the records, and their terms.
+import { basename, dirname } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
+import { Lru } from '../../../base/lru.ts'
 import type { Random } from '../../../base/random.ts'
-import { type Block, sha256Text } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
+import type { Block } from '../../../core/block.ts'
 import type { BlockReader, Table, TableOperation } from '../../../core/ports.ts'
-import { flat, message, row, text } from '../../../core/shapes.ts'
-import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
 import { linksIn } from '../read/list.ts'
 import { describe, type Mark, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
+import { directoryOfRow, hasNote, type MarkedFile, type MarksByName, marksIn, noteRows } from './folder-notes.ts'
 import { foldedName, joinNormalized } from './names.ts'
 import type { PlacedFiles } from './placed.ts'
 import { isTemporary } from './temporary.ts'
@@ -37,15 +36,6 @@ export interface Cleared {
   foreign: string[]
 }
 
-const { encode, decode } = message(
-  row('note of a folder', {
-    path: text('path', Number.MAX_SAFE_INTEGER),
-    /** The name of each file, and its fingerprint right after it was written. */
-    files: flat('list of files', { name: text('name', limits.nameUnitsMax), mark: text('mark', 64) }, 2 ** 32 - 1),
-  }),
-  { refuse: (what) => new FilesError('DISK_FAILED', `the saved list of files written to a directory has ${what}`) },
-)
-
 /**
  * Call after `get` has written a whole directory. Records a fingerprint of each file. With `options.remove`, also
  * deletes the unmodified files that an earlier `get` wrote and that are not part of `root`.
@@ -63,14 +53,43 @@ export async function clearEarlier(
   return { removed, foreign }
 }
 
-/** A file's name and fingerprint. */
-interface MarkedFile {
-  name: string
-  mark: string
-}
+/** How many directories' marks `Obstacles` keeps decoded. Few directories are written at one time. */
+const notesCachedMax = 16
 
-/** The marks in a directory's note, by file name. */
-type MarksByName = ReadonlyMap<string, string>
+/** Removes what an earlier `get` wrote at a path that now has another type, such as a file that became a directory. */
+export class Obstacles {
+  /** Files and links that were removed. */
+  removed = 0
+  readonly #deps: EarlierDeps
+  readonly #options: EarlierOptions
+  readonly #marksByDirectory = new Lru<string, MarksByName>(notesCachedMax)
+
+  constructor(deps: EarlierDeps, options: Omit<EarlierOptions, 'remove'>) {
+    this.#deps = deps
+    this.#options = { ...options, remove: true }
+  }
+
+  /** Whatever the user has added or changed stays, and with it the directory that contains it. */
+  async remove(path: string): Promise<void> {
+    const current = markAt(path)
+    if (!current) return
+
+    const isOurs = current.isFolder ? hasNote(this.#deps.table, path) : this.#earlierMarkOf(path) === current.mark
+    if (!isOurs) return
+
+    const run = new Clearing(this.#deps, this.#options)
+    await run.remove(path, current)
+    await run.save()
+    this.removed += run.removed
+  }
+
+  #earlierMarkOf(path: string): string | undefined {
+    const directory = dirname(path)
+    const marks = this.#marksByDirectory.get(directory) ?? marksIn(this.#deps.table, directory)
+    this.#marksByDirectory.set(directory, marks)
+    return marks.get(basename(path))
+  }
+}
 
 /** The entries that the content has in one directory. */
 interface ContentEntries {
@@ -88,7 +107,7 @@ class Clearing {
   readonly foreign: string[] = []
   readonly #deps: EarlierDeps
   readonly #options: EarlierOptions
-  #unsavedRows: TableOperation[] = []
+  readonly #unsavedRows: TableOperation[] = []
   #folderCount = 0
   #marksRead = 0
 
@@ -102,9 +121,8 @@ class Clearing {
    * undefined if the content no longer has this directory. Returns true if the directory itself was removed.
    */
   async folder(path: string, directory: Block | undefined): Promise<boolean> {
-    const key = keyOf(path)
-    const note = this.#deps.table.get(key)
-    const earlierMarks = marksIn(note)
+    const { table } = this.#deps
+    const earlierMarks = marksIn(table, path)
 
     const { contentNames, ownFiles } = await this.#handleContentEntries(path, directory, earlierMarks)
 
@@ -113,11 +131,10 @@ class Clearing {
     // Obsolete files that were not removed stay in the note, so that a later `get --delete` can still remove them.
     const obsoleteFiles = remaining.filter(({ name, mark }) => earlierMarks.get(name) === mark)
 
-    const isObsolete = !directory && remaining.length === 0 && note !== undefined
+    const isObsolete = !directory && remaining.length === 0 && hasNote(table, path)
     const isGone = isObsolete && (await removeFolder(path))
 
-    if (isGone) await this.#queueRow({ delete: key })
-    else await this.#queueRow({ put: key, value: encode({ path, files: [...ownFiles, ...obsoleteFiles] }) })
+    await this.#queueRows(noteRows(table, path, isGone ? undefined : [...ownFiles, ...obsoleteFiles]))
     return isGone
   }
 
@@ -140,7 +157,7 @@ class Clearing {
 
       if (current.isFolder) {
         await this.folder(entryPath, await reader.get(cid, { signal }))
-      } else if (earlierMarks.get(name) === current.mark || placed.has(current)) {
+      } else if (placed.isOwn(current, earlierMarks.get(name))) {
         entries.ownFiles.push({ name, mark: current.mark })
       }
     }
@@ -165,10 +182,10 @@ class Clearing {
       const current = await this.#markOf(entryPath)
       if (!current) continue
 
-      const isOurs = current.isFolder ? this.#hasNote(entryPath) : earlierMarks.get(name) === current.mark
+      const isOurs = current.isFolder ? hasNote(this.#deps.table, entryPath) : earlierMarks.get(name) === current.mark
       if (this.#options.remove) {
         if (!isOurs) this.#reportForeign(entryPath)
-        const isRemoved = isOurs && (await this.#remove(entryPath, current))
+        const isRemoved = isOurs && (await this.remove(entryPath, current))
         if (isRemoved) continue
       }
       remaining.push({ name, mark: current.mark })
@@ -177,16 +194,12 @@ class Clearing {
     return remaining
   }
 
-  #hasNote(path: string): boolean {
-    return this.#deps.table.get(keyOf(path)) !== undefined
-  }
-
   #reportForeign(path: string): void {
     if (this.foreign.length < fileIoLimits.foreignFilesReportedMax) this.foreign.push(path)
   }
 
   /** Returns false for a directory that could not be emptied. */
-  async #remove(path: string, { isFolder }: Mark): Promise<boolean> {
+  async remove(path: string, { isFolder }: Mark): Promise<boolean> {
     if (isFolder) return await this.folder(path, undefined)
 
     await remove(path)
@@ -201,20 +214,21 @@ class Clearing {
     // The sample grows with the work of this run, so that the cleanup keeps up with it.
     const sampleSize = 2 * this.#folderCount + 10
     for (const [key, value] of table.range({ from, limit: sampleSize })) {
-      const stats = await describe(decode(value).path)
+      const stats = await describe(directoryOfRow(value))
       if (!stats?.isDirectory()) this.#unsavedRows.push({ delete: key })
     }
 
-    await table.write(this.#unsavedRows)
+    await this.save()
   }
 
-  async #queueRow(operation: TableOperation): Promise<void> {
-    this.#folderCount++
-    this.#unsavedRows.push(operation)
-    if (this.#unsavedRows.length < fileIoLimits.folderNotesTogether) return
+  async save(): Promise<void> {
+    if (this.#unsavedRows.length > 0) await this.#deps.table.write(this.#unsavedRows.splice(0))
+  }
 
-    await this.#deps.table.write(this.#unsavedRows)
-    this.#unsavedRows = []
+  async #queueRows(operations: TableOperation[]): Promise<void> {
+    this.#folderCount++
+    for (const operation of operations) this.#unsavedRows.push(operation)
+    if (this.#unsavedRows.length >= fileIoLimits.folderNotesTogether) await this.save()
   }
 
   async #markOf(path: string): Promise<Mark | undefined> {
@@ -225,13 +239,4 @@ class Clearing {
     this.#options.signal?.throwIfAborted()
     return markAt(path)
   }
-}
-
-function marksIn(note: Uint8Array | undefined): MarksByName {
-  const files = note ? decode(note).files : []
-  return new Map(files.map(({ name, mark }) => [name, mark]))
-}
-
-function keyOf(path: string): string {
-  return sha256Text(path, 'hex')
 }

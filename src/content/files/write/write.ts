@@ -22,7 +22,7 @@ import type { Reporting } from '../../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
 import { fileIoLimits } from '../limits.ts'
-import { linksIn } from '../read/list.ts'
+import { type ContentType, linksIn } from '../read/list.ts'
 import { fileOf, type Leaf } from '../read/read.ts'
 import {
   type Attributes,
@@ -33,8 +33,10 @@ import {
   moveNew,
   remove,
   rename,
+  type Stats,
   setAttributes,
 } from '../system/disk.ts'
+import type { Link } from '../unixfs/dag-pb.ts'
 import { attributesOf, type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
 import { hasContent, placeLink, requireOverwritable } from './already-there.ts'
 import { writeLarge } from './large-file.ts'
@@ -50,7 +52,7 @@ import { partialFileKey, type WrittenPieces } from './written-pieces.ts'
 
 export interface WriteOptions extends Abortable, Reporting {
   /** Replace existing files and links that have other content. Directories are never replaced, and extra files stay. */
-  overwrite?: boolean
+  overwrite?: boolean | undefined
   /** Restore the permissions of files and directories, if they were recorded. */
   preserveMode?: boolean | undefined
   /** Restore their modification times, if they were recorded. */
@@ -61,6 +63,21 @@ export interface WriteOptions extends Abortable, Reporting {
   limitAttributes?: ((attributes: Attributes, entry: EntryFacts) => Attributes) | undefined
   /** Collects every file and link that this run writes. */
   placed?: PlacedFiles
+  /** Is asked to remove what is at a path whose entry has another type. It may leave it. */
+  removeObstacle?: ((path: string) => Promise<void>) | undefined
+  /** Write only a part of the directory. */
+  only?: Selection
+}
+
+export interface Selection {
+  /** The entries to write in each directory, by its absolute path. */
+  links: ReadonlyMap<string, readonly Link[]>
+  /** Their total size, for reporting progress. */
+  sizeBytes: number
+  /** True if the file or link at a path may be replaced now, even without `overwrite`. */
+  mayReplace(path: string): boolean
+  /** Whether to look for the temporary files of a killed run, which means listing whole directories. */
+  removesLeftovers: boolean
 }
 
 interface EntryFacts {
@@ -81,7 +98,7 @@ export interface Written {
   kept: number
 }
 
-interface WriteDeps {
+export interface WriteDeps {
   reader: BlockReader
   random: Random
   /**
@@ -155,7 +172,7 @@ class TreeWriter implements AsyncDisposable {
   #postponedLacking: Entry[] | undefined
   /** Files that replace existing ones. Undefined if they may not be postponed, or not any more. */
   #postponedReplacements: Entry[] | undefined
-  readonly #symlinks: { path: string; target: Uint8Array }[] = []
+  readonly #symlinks: (Entry & { target: Uint8Array })[] = []
   /** Attributes of directories. They are set last, because writing into a directory changes its time. */
   readonly #folderAttributes: { path: string; attributes: Attributes }[] = []
 
@@ -176,7 +193,7 @@ class TreeWriter implements AsyncDisposable {
     this.#singleBlockRecorder = singleBlockRecorder
     // Files are postponed only if their blocks bypass the store.
     this.#postponedLacking = pieces ? [] : undefined
-    this.#postponedReplacements = pieces && options.overwrite ? [] : undefined
+    this.#postponedReplacements = pieces && (options.overwrite || options.only) ? [] : undefined
 
     const keepsBlocksInStore = !pieces
     const isThere = (file: LeafFile) => this.#keepOrPostponeUnfetched(file)
@@ -198,7 +215,7 @@ class TreeWriter implements AsyncDisposable {
     await this.#writeReplacements()
 
     await this.#smallFiles.place()
-    for (const { path, target } of this.#symlinks) await this.#writeSymlink(path, target)
+    for (const symlink of this.#symlinks) await this.#writeSymlink(symlink)
 
     // Children before parents, because a parent's mode may deny access to its contents.
     for (const { path, attributes } of this.#folderAttributes.reverse()) await setAttributes(path, attributes)
@@ -218,7 +235,7 @@ class TreeWriter implements AsyncDisposable {
       // The target itself may be a symbolic link to a directory, because the user chose it and not the DAG.
       const fresh = await makeFolders(path)
       // The sizes in links are unverified, but good enough for reporting progress.
-      this.#progress.totalBytes = node.links.reduce((sum, { tsize }) => sum + tsize, 0)
+      this.#progress.totalBytes = this.#options.only?.sizeBytes ?? node.links.reduce((sum, { tsize }) => sum + tsize, 0)
       await this.#fillDirectory(root, path, { fresh })
     } else {
       if (node.type === 'file') this.#progress.totalBytes = node.sizeBytes
@@ -233,7 +250,7 @@ class TreeWriter implements AsyncDisposable {
     for (;;) {
       const folder = this.#foldersToFill.pop()
       if (folder) {
-        const fresh = await this.#enter(folder.path)
+        const fresh = await this.#enter(folder)
         const directory = await this.#reader.get(folder.cid, { signal: this.#lanes.signal })
         await this.#fillDirectory(directory, folder.path, { fresh })
         continue
@@ -282,14 +299,42 @@ class TreeWriter implements AsyncDisposable {
    * Creates a directory inside the target, or checks that a real one is there; true if it is new. Its parents have
    * passed the same check.
    */
-  async #enter(path: string): Promise<boolean> {
+  async #enter(folder: Entry): Promise<boolean> {
+    const { path } = folder
     if (await makeFolder(path)) return true
 
-    const stats = await describe(path)
+    const stats = await this.#describeAfterClearing(folder, 'directory')
     if (stats?.isDirectory()) return false
+    if (!stats && (await makeFolder(path))) return true
 
     const obstacle = stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'
     throw new FilesError('TARGET_EXISTS', `cannot create the directory '${path}': ${obstacle} is in its place`)
+  }
+
+  /** What is at the path of an entry, once `removeObstacle` has dealt with anything of another type. */
+  async #describeAfterClearing({ cid, path }: Entry, type: ContentType): Promise<Stats | undefined> {
+    const { removeObstacle } = this.#options
+    const stats = await describe(path)
+    if (!stats || !removeObstacle || path === this.#target || typeOf(stats) === type) return stats
+
+    // The obstacle may be the only source of the entry's bytes, as when `about` becomes `about/index.html`.
+    await this.#reader.fetchAll?.([cid], { signal: this.#lanes.signal, copiesReferences: true })
+    await removeObstacle(path)
+    return await describe(path)
+  }
+
+  #mayReplace(path: string): boolean {
+    return this.#options.overwrite === true || this.#options.only?.mayReplace(path) === true
+  }
+
+  /** Setting an attribute changes a file's mark, which must not pass for an edit by the user. */
+  async #setKeptAttributes(path: string, attributes: Attributes): Promise<void> {
+    if (attributes.mode === undefined && attributes.mtimeMs === undefined) return
+
+    const before = markAt(path)
+    await setAttributes(path, attributes)
+    const after = markAt(path)
+    if (before && after) this.#options.placed?.addTouched(before, after)
   }
 
   #removeLeftovers(folder: string): Promise<string[]> {
@@ -314,12 +359,15 @@ class TreeWriter implements AsyncDisposable {
     await this.#queueFolderAttributes(directory, path, { fresh })
 
     // Removing the leftover temporary files also lists the other names in the directory.
-    const namesOnDisk = fresh ? [] : await this.#removeLeftovers(path)
+    const { only } = this.#options
+    const isListed = !fresh && (only?.removesLeftovers ?? true)
+    const namesOnDisk = isListed ? await this.#removeLeftovers(path) : []
     const foldedOnDisk = new Set(namesOnDisk.map(foldedName))
     const names = new Set<string>()
     const foldedNames = new Set<string>()
 
-    for await (const link of linksIn(this.#reader, directory, { signal: this.#lanes.signal })) {
+    const links = only?.links.get(path) ?? linksIn(this.#reader, directory, { signal: this.#lanes.signal })
+    for await (const link of links) {
       const { name, cid, tsize } = link
       requireEntryName(name, platform.name)
       const entryPath = joinNormalized(path, name)
@@ -336,7 +384,8 @@ class TreeWriter implements AsyncDisposable {
       names.add(name)
       foldedNames.add(folded)
 
-      const entry = { cid, path: entryPath, sizeBytes: tsize, fresh: !foldedOnDisk.has(folded) }
+      const isAbsent = fresh || (isListed && !foldedOnDisk.has(folded))
+      const entry = { cid, path: entryPath, sizeBytes: tsize, fresh: isAbsent }
       if (isGrouped(link)) {
         const isGroupFull = this.#groups.add(entry)
         if (isGroupFull) await this.#groups.send()
@@ -378,7 +427,7 @@ class TreeWriter implements AsyncDisposable {
             'DAG_TOO_LARGE',
             `the DAG has more than ${fileIoLimits.exportSymlinksMax} symbolic links`,
           )
-        this.#symlinks.push({ path, target: node.target })
+        this.#symlinks.push({ cid: block.cid, path, target: node.target })
         return
 
       case 'node':
@@ -417,7 +466,7 @@ class TreeWriter implements AsyncDisposable {
    */
   async #keepOrPostpone({ cid, path, sizeBytes }: SizedEntry, attributes: Attributes): Promise<boolean> {
     if (await this.#hasFileAlready(cid, path, sizeBytes)) {
-      await setAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
+      await this.#setKeptAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
       this.#progress.keptCount++
       this.#progress.add(sizeBytes, path)
       this.#progress.fileCount++
@@ -470,7 +519,7 @@ class TreeWriter implements AsyncDisposable {
    * TARGET_EXISTS is thrown if it has other content.
    */
   async #moveIntoPlace(temporary: string, path: string, file: { cid: CID; sizeBytes: number }): Promise<void> {
-    if (this.#options.overwrite) {
+    if (this.#mayReplace(path)) {
       await rename(temporary, path)
     } else {
       // If the file that was in the way has disappeared again, retry the move.
@@ -491,10 +540,10 @@ class TreeWriter implements AsyncDisposable {
    * True if the file is there with this content; throws TARGET_EXISTS if something else is, and may not be replaced.
    */
   async #hasFileAlready(root: CID, path: string, sizeBytes: number): Promise<boolean> {
-    const stats = await describe(path)
+    const stats = await this.#describeAfterClearing({ cid: root, path }, 'file')
     if (!stats) return false
     if (await hasContent(this.#reader, { cid: root, path, sizeBytes }, stats, this.#lanes)) return true
-    await requireOverwritable(path, stats, this.#options)
+    await requireOverwritable(path, stats, { overwrite: this.#mayReplace(path) })
     return false
   }
 
@@ -508,7 +557,7 @@ class TreeWriter implements AsyncDisposable {
       return true
     }
 
-    await setAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
+    await this.#setKeptAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
     if (!this.#pieces?.isRecorded(file)) this.#singleBlockRecorder?.add(file)
 
     this.#progress.keptCount++
@@ -517,10 +566,17 @@ class TreeWriter implements AsyncDisposable {
     return true
   }
 
-  async #writeSymlink(path: string, target: Uint8Array): Promise<void> {
+  async #writeSymlink({ cid, path, target }: Entry & { target: Uint8Array }): Promise<void> {
     this.#lanes.signal.throwIfAborted()
-    if (await placeLink(path, target, this.#options)) this.#notePlaced(path)
+    await this.#describeAfterClearing({ cid, path }, 'symlink')
+
+    if (await placeLink(path, target, { overwrite: this.#mayReplace(path) })) this.#notePlaced(path)
     else this.#progress.keptCount++
     this.#progress.fileCount++
   }
+}
+
+function typeOf(stats: Stats): ContentType {
+  if (stats.isDirectory()) return 'directory'
+  return stats.isSymbolicLink() ? 'symlink' : 'file'
 }

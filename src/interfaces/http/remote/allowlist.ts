@@ -17,6 +17,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   add: [...pinOptions, 'profile', 'pin', 'onlyHash'],
   cat: ['ref', 'offset', 'length'],
   ls: ['ref', 'recursive'],
+  diff: ['old', 'new'],
   stat: ['ref'],
   find: ['ref'],
   export: ['ref'],

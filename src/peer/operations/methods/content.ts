@@ -1,10 +1,13 @@
 // A peer's methods that add and read content. Each holds a lease, so that garbage collection spares its blocks.
 // `reading.run` and `reading.stream` resolve a REF (a CID, a name or a path in a folder), and give their callback a
 // reader for its blocks. In the resolved REF, `space` is the private folder that contains the content, if any.
+
+import { sinceWithTicket } from '../../../advice/tickets.ts'
 import type {
   Added,
   AddOptions,
   CatOptions,
+  Difference,
   Entry,
   Found,
   GetOptions,
@@ -22,11 +25,13 @@ import { isForGuest } from '../../../core/input/pasted-message.ts'
 import type { Passing } from '../../../core/ports.ts'
 import { fetchingAndWriting } from '../../../core/progress.ts'
 import { lastName } from '../../../core/ref.ts'
+import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
 import { readAsAsked } from '../../outside/public-reading.ts'
 import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
-import { type Source, writeContent } from '../content.ts'
+import { rootOf, type Source, writeContent } from '../content.ts'
+import { diffRefs, resolveOlder } from '../diff.ts'
 import { attributesOfRef } from '../folders/folders.ts'
 import { collectGarbage } from '../gc.ts'
 import { importContent } from '../import-car.ts'
@@ -44,6 +49,7 @@ export interface ContentMethods extends Pick<Peer, 'stat'> {
   /** With `isPassing`, a chunk is valid only until the next one is read. */
   cat(ref: string, options?: CatOptions & Passing): AsyncGenerator<Uint8Array>
   ls(ref: string, options?: ListOptions): AsyncGenerator<Entry>
+  diff(before: string, after: string, options?: LongOptions & KeyOptions): AsyncGenerator<Difference>
   exportCar(ref: string, options?: LongOptions): AsyncGenerator<Uint8Array>
   find(ref: string, options?: LongOptions & KeyOptions): AsyncGenerator<Found>
 }
@@ -57,6 +63,7 @@ export function contentMethods(deps: Deps): ContentMethods {
     get: (ref, options = {}) => get(deps, ref, options),
     cat: (ref, options = {}) => cat(reading, ref, options),
     ls: (ref, options = {}) => list(reading, ref, options),
+    diff: (before, after, options = {}) => diffRefs(deps, { before, after }, options),
     stat: (ref, options = {}) => stat(reading, ports.readable, ref, options),
     exportCar: (ref, options = {}) => exportRef(reading, ref, options),
     find: (ref, options = {}) => find(deps, ref, options),
@@ -91,10 +98,13 @@ function importCar(deps: Deps, car: AsyncIterable<Uint8Array>, options: ImportOp
 }
 
 async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
-  const { ports, state, tickets } = deps
+  const { ports, state, reading, tickets } = deps
+  const { since } = given
   const { store, environment, clock, random } = ports
   const requirePlace = (path: string): Promise<void> =>
     requireNoMount({ store, environment }, path, 'write it elsewhere and copy it in')
+
+  if (since !== undefined) requireUpdate(ref, given)
 
   // A ticket gives access to a link of another person's potluck, and is fetched from there.
   if (isForGuest(ref, given)) return await tickets.get(ref, { ...given, requirePlace })
@@ -111,8 +121,27 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
     const pieces = resolved.space || resolved.isOutside ? undefined : ports.pieces
     const writeOptions = { ...options, name: lastName(ref), requirePlace, attributesAt, signal }
 
-    return await writeContent(content, resolved, { table, pieces, clock, random }, writeOptions)
+    const writeDeps = { table, pieces, clock, random }
+    if (since === undefined) return await writeContent(content, resolved, writeDeps, writeOptions)
+
+    // What the open network is asked for is resolved by its own rules.
+    const older = options.public ? {} : { resolved: await resolveOlder(reading, since, resolved, { signal }) }
+    const oldOptions = { ...older, public: options.public, signal }
+
+    return await readAsAsked(deps, since, 'get', oldOptions, async (oldContent, oldRef) => {
+      const before = { reader: oldContent, root: await rootOf(oldContent, oldRef, signal) }
+      return await writeContent(content, resolved, writeDeps, { ...writeOptions, before })
+    })
   })
+}
+
+function requireUpdate(ref: string, options: GetOptions): void {
+  if (isForGuest(ref, options)) throw new NodeError('REQUEST_INVALID', sinceWithTicket)
+  if (options.delete === false)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      "'since' deletes the files that the new version lacks, so 'delete' cannot be false",
+    )
 }
 
 async function* cat(reading: Reading, ref: string, options: CatOptions & Passing): AsyncGenerator<Uint8Array> {

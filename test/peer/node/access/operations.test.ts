@@ -45,6 +45,7 @@ const rows: Record<string, Row> = {
   get: ['members', ({ cid, machine }) => [cid, { output: machine.at('got') }]],
   cat: ['members', ref],
   ls: ['members', ref, 'NOT_DIRECTORY'],
+  diff: ['members', ({ cid }) => [cid, cid]],
   stat: ['members', ref],
   'dag.put': ['members', ({ own }) => [{ own }]],
   'dag.putAll': ['members', ({ own }) => [[{ own }]]],
