@@ -1,4 +1,5 @@
-// Three members on loopback, each a process, and what they use together. Linux only.
+// Members on loopback, each a process, and what they use together. Linux only.
+import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Role } from '../../src/lab/bench/role.ts'
@@ -40,8 +41,14 @@ export class Cluster implements Disposable {
     return join(this.#directory, `home-${index}`)
   }
 
-  async form(): Promise<void> {
-    for (let index = 0; index < copies; index++) await this.#open(index)
+  /** The disk space of one member's home, or of all. */
+  spaceBytes(index?: number): number {
+    const path = index === undefined ? this.#directory : this.homeOf(index)
+    return Number.parseInt(execFileSync('du', ['-sk', path], { encoding: 'utf8' }), 10) * 1024
+  }
+
+  async form(size = copies): Promise<void> {
+    for (let index = 0; index < size; index++) await this.#open(index)
 
     for (const member of this.#members.slice(1)) {
       const { invite = '' } = await this.first.ask({ do: 'invite' })
@@ -106,6 +113,8 @@ export class Cluster implements Disposable {
 
   async #hasAllCopies(): Promise<boolean> {
     const statuses = await this.#askAll({ do: 'status' })
-    return statuses.every(({ membersAlive, underReplicated }) => membersAlive === copies && underReplicated === 0)
+    return statuses.every(
+      ({ membersAlive, underReplicated }) => membersAlive === statuses.length && underReplicated === 0,
+    )
   }
 }

@@ -5,12 +5,13 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Peer } from '../../src/index.ts'
 import { answerParent } from '../../src/lab/bench/role.ts'
-import { type NextRoot, recordBytes, type Shape, shapes } from './dags.ts'
+import { copies, type NextRoot, recordBytes, type Shape, shapes } from './dags.ts'
 import { openHelia, openPotluck, type Store, storeOf } from './programs.ts'
 
 export type Command =
   | { do: 'open'; program: 'potluck' | 'Helia'; home: string; port: number }
   | { do: 'add'; from: number; to: number; inFlight: number }
+  | { do: 'put'; from: number; to: number; batchSize: number; inFlight: number }
   | { do: 'build'; shape: Shape; size: number }
   | { do: 'join'; invite: string }
   | { do: 'invite' | 'read' | 'extend' | 'status' | 'heap' | 'close' | 'nothing' }
@@ -61,6 +62,19 @@ async function add({ from, to, inFlight }: Extract<Command, { do: 'add' }>): Pro
   await Promise.all(Array.from({ length: inFlight }, addInTurn))
 }
 
+/** Stores records as DAG nodes, with a pin for each batch. A batch of 1 is a `dag.put`. */
+async function put({ from, to, batchSize, inFlight }: Extract<Command, { do: 'put' }>): Promise<undefined> {
+  let next = from
+  const putInTurn = async (): Promise<void> => {
+    while (next < to) {
+      const values = Array.from({ length: Math.min(batchSize, to - next) }, () => ({ data: recordOf(next++) }))
+      if (batchSize === 1) await peer.dag.put(values[0], { copies })
+      else await peer.dag.putAll(values, { copies })
+    }
+  }
+  await Promise.all(Array.from({ length: inFlight }, putInTurn))
+}
+
 async function read(): Promise<undefined> {
   for (const [number, cid] of cids)
     if (!recordOf(number).equals(await buffer(store.cat(cid)))) throw new Error(`${cid} has other bytes`)
@@ -78,6 +92,8 @@ async function perform(command: Command): Promise<Result | undefined> {
       return open(command)
     case 'add':
       return add(command)
+    case 'put':
+      return put(command)
     case 'read':
       return read()
     case 'build':

@@ -1,18 +1,19 @@
-// Measures the library: beside Helia, with many pins, and with new roots over old DAGs. It prints the tables of
-// docs/reference/performance.md. Run it after `npm run build`:
-//   npm run bench:library -- [helia] [records] [roots] [--records 0,2000,20000] [--chain 100,3000] [--tree 100,5000]
-import { execFileSync } from 'node:child_process'
+// Measures the library: beside Helia, with many pins, with batches, and with new roots over old DAGs. It prints the
+// tables of docs/reference/performance.md. Run it after `npm run build`:
+//   npm run bench:library -- [helia] [records] [batches] [roots]
+//     [--records 0,2000,20000] [--batches 1,1000] [--chain 100,3000] [--tree 100,5000]
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { median } from '../../src/lab/bench/report.ts'
 import { type Column, printTables, sizesOf } from '../bench-tables.ts'
-import { Cluster, startMember } from './cluster.ts'
+import { Cluster, startMember, type Usage } from './cluster.ts'
 import { installHelia, requireBuild } from './programs.ts'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     records: { type: 'string', default: '0,2000,20000' },
+    batches: { type: 'string', default: '1,1000' },
     chain: { type: 'string', default: '100,3000' },
     tree: { type: 'string', default: '100,5000' },
   },
@@ -20,6 +21,7 @@ const { values, positionals } = parseArgs({
 
 const runs = 3
 const addsPerRun = 1000
+const batchedRecords = { warmUp: 1000, measured: 4000 }
 const rootsPerShape = 50
 const inFlight = 64
 
@@ -69,7 +71,7 @@ async function growTo(cluster: Cluster, from: number, to: number): Promise<Colum
   for (let run = 0; run < 5; run++) statusMs.push((await cluster.first.ask({ do: 'status' })).cpuMs)
 
   const { heapBytes = 0 } = await cluster.first.ask({ do: 'heap' })
-  const homeBytes = Number.parseInt(execFileSync('du', ['-sk', cluster.homeOf(0)], { encoding: 'utf8' }), 10) * 1024
+  const homeBytes = cluster.spaceBytes(0)
 
   const openMs: number[] = []
   const restart = async (crashes: boolean): Promise<number> =>
@@ -99,6 +101,32 @@ async function manyRecords(directory: string): Promise<Map<string, Column>> {
   return columns
 }
 
+async function batchCost(directory: string, batchSize: number): Promise<Column> {
+  const { warmUp, measured } = batchedRecords
+  using cluster = new Cluster(directory, signal)
+  await cluster.form(4)
+
+  const put = (from: number, to: number): Promise<Usage> =>
+    cluster.costOf(() => cluster.first.ask({ do: 'put', from, to, batchSize, inFlight }))
+  await put(0, warmUp)
+
+  const bytesBefore = cluster.spaceBytes()
+  const { cpuMs } = await put(warmUp, warmUp + measured)
+
+  return {
+    'CPU time of four members for each record, ms': cpuMs / measured,
+    'Their space for each record, kB': (cluster.spaceBytes() - bytesBefore) / measured / 1000,
+  }
+}
+
+/** Each size gets new members, since a database would reuse the pages that an earlier size has freed. */
+async function batches(directory: string): Promise<Map<string, Column>> {
+  const columns = new Map<string, Column>()
+  for (const size of sizesOf('batches', values.batches, 1))
+    columns.set(`${size.toLocaleString('en')} in a pin`, await batchCost(join(directory, `${size}`), size))
+  return columns
+}
+
 async function newRoots(directory: string): Promise<Map<string, Column>> {
   const shapes = ['chain', 'tree'] as const
   const dags = shapes.flatMap((shape) => sizesOf(shape, values[shape]).map((size) => ({ shape, size })))
@@ -124,4 +152,4 @@ async function newRoots(directory: string): Promise<Map<string, Column>> {
 }
 
 requireBuild()
-await printTables({ helia: besideHelia, records: manyRecords, roots: newRoots }, positionals)
+await printTables({ helia: besideHelia, records: manyRecords, batches, roots: newRoots }, positionals)
