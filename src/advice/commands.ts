@@ -1,17 +1,24 @@
 // The potluck commands that messages suggest, by topic. Callers pass names and paths unquoted, or a placeholder such
 // as `NAME`. `test/cli/quoted-commands.test.ts` checks that the CLI has each command, flag and setting.
 import { shellQuote } from '../base/shell-word.ts'
+import { suggest } from '../base/suggestions.ts'
 
 /** An operand that starts with a dash needs `--` before it. No flag can follow `--`, so the flags then come earlier. */
 function line(name: string, operands: string[], flags: string[] = []): string {
   const firstDashedIndex = operands.findIndex((operand) => operand.startsWith('-'))
   const words = firstDashedIndex < 0 ? [...operands, ...flags] : operands.toSpliced(firstDashedIndex, 0, ...flags, '--')
-  return [program(), name, ...words.map(shellQuote)].join(' ')
+  const text = [program(), name, ...words.map(shellQuote)].join(' ')
+  return suggest({ text, command: name, operands, flags })
 }
 
 /** Defines a command with fixed flags. Without operands, the result only names the command. */
 function command(name: string, ...flags: string[]): (...operands: string[]) => string {
   return (...operands) => line(name, operands, flags)
+}
+
+/** Defines the command that shows or changes a setting. */
+function setting(key: string): (...values: string[]) => string {
+  return (...values) => line('config', [key, ...values])
 }
 
 /** The start of every command line, with `--home` if a home directory is given. */
@@ -46,25 +53,25 @@ export const alertsTest = command('alerts test')
 
 // Settings
 export const config = command('config')
-export const configAlertsUrl = command('config alerts.url')
-export const configAnnounce = command('config announce')
-export const configBootstrap = command('config bootstrap')
-export const configCapacity = command('config capacity')
-export const configCopies = command('config copies')
-export const configDevices = command('config devices')
-export const configGateway = command('config gateway')
-export const configHubs = command('config hubs')
-export const configLinksHome = command('config links.home')
-export const configListen = command('config listen')
-export const configLockMax = command('config lock.max')
-export const configLockRescue = command('config lock.rescue')
-export const configOffsiteExcept = command('config offsite.except')
-export const configPageOrigins = command('config page.origins')
-export const configPinsOrigins = command('config pins.origins')
-export const configPresence = command('config presence')
-export const configRendezvous = command('config rendezvous')
-export const configS3Domain = command('config s3.domain')
-export const configZone = command('config zone')
+export const configAlertsUrl = setting('alerts.url')
+export const configAnnounce = setting('announce')
+export const configBootstrap = setting('bootstrap')
+export const configCapacity = setting('capacity')
+export const configCopies = setting('copies')
+export const configDevices = setting('devices')
+export const configGateway = setting('gateway')
+export const configHubs = setting('hubs')
+export const configLinksHome = setting('links.home')
+export const configListen = setting('listen')
+export const configLockMax = setting('lock.max')
+export const configLockRescue = setting('lock.rescue')
+export const configOffsiteExcept = setting('offsite.except')
+export const configPageOrigins = setting('page.origins')
+export const configPinsOrigins = setting('pins.origins')
+export const configPresence = setting('presence')
+export const configRendezvous = setting('rendezvous')
+export const configS3Domain = setting('s3.domain')
+export const configZone = setting('zone')
 
 // Invites and members
 export const invite = command('invite')
@@ -86,7 +93,7 @@ export const membersJson = command('members', '--json')
 export const role = command('role')
 export const secret = command('secret')
 export const rotate = command('rotate')
-export const rotateExclude = command('rotate --exclude')
+export const rotateExclude = (...machines: string[]): string => line('rotate', [], ['--exclude', ...machines])
 export const recover = command('recover')
 export const recoverAcceptLoss = command('recover', '--accept-loss')
 export const peers = command('peers')
@@ -210,4 +217,4 @@ export const followRm = command('follow rm')
 export const mount = command('mount')
 export const mountReadOnly = command('mount', '--read-only')
 export const unmount = command('unmount')
-export const unmountForce = command('unmount --force')
+export const unmountForce = command('unmount', '--force')

@@ -2,6 +2,8 @@
 // help. Each component has one subclass with a closed union of codes, and the peer's error table gives each code its
 // exit code and HTTP status. Any other error is either passed on from the system or a bug in potluck.
 
+import { attachSuggestions } from './suggestions.ts'
+
 export abstract class CodedError<Code extends string = string> extends Error {
   readonly code: Code
   /** True when the same call may succeed later without anything else changing. */
@@ -12,6 +14,7 @@ export abstract class CodedError<Code extends string = string> extends Error {
     this.code = code
     this.retryable = options.retryable ?? false
     this.name = new.target.name
+    attachSuggestions(this)
   }
 }
 

@@ -370,6 +370,14 @@ test('commands in messages are found in every layer, and those in help are allow
   finds(suggestedCommands(sources), /cli\/a\.ts:2/, /advice\/a\.ts:1/, /peer\/a\.ts:1/, /s3\/a\.ts:2: call/)
 })
 
+test('flags in messages are found outside the command line', () => {
+  const sources = files({
+    'src/peer/a.ts': "const a = 'use --force'\nconst b = `give it with -o`\nconst c = ['--force', 'color: var(--ink)']",
+    'src/cli/a.ts': "const a = 'use --force'",
+  })
+  finds(suggestedCommands(sources), /peer\/a\.ts:1: .* flag/, /peer\/a\.ts:2: .* flag/)
+})
+
 test('README: commands that do not exist are found', () => {
   const program = "define(parent, { name: 'start' }); root.command('pin <what>')"
   const sources = files({ 'src/cli/a.ts': program })

@@ -1,4 +1,5 @@
-// Checks that messages take the commands that they suggest from src/advice/commands.ts.
+// Checks that messages take the commands that they suggest from src/advice/commands.ts, and the flags from
+// src/advice/option.ts. Otherwise the library and the HTTP API could not name methods and options in their place.
 import { commandNames } from './promises.ts'
 import { type Finding, lineOf, nameOf, nodesOf, type Source, type SyntaxNode } from './source.ts'
 
@@ -34,7 +35,7 @@ export function suggestedCommands(sources: Source[]): Finding[] {
   const command = new RegExp(`'potluck |\\bpotluck (--\\w+|${commandNames(sources).filter(Boolean).join('|')})\\b`)
   return sources
     .filter(({ path }) => path.startsWith('src/') && !exempt.some((prefix) => path.startsWith(prefix)))
-    .flatMap((source) => [...spelledOut(source, command), ...uncalled(source)])
+    .flatMap((source) => [...spelledOut(source, command), ...uncalled(source), ...spelledOutFlags(source)])
 }
 
 function spelledOut(source: Source, command: RegExp): Finding[] {
@@ -46,6 +47,33 @@ function spelledOut(source: Source, command: RegExp): Finding[] {
     return [
       `${source.path}:${lineOf(source, node.start)}: this string names a command; take it from src/advice/commands.ts`,
     ]
+  })
+}
+
+/** Files whose flags only commands show, or that belong to other programs, to CSS, or to the rewording itself. */
+const withOwnFlags = [
+  'src/cli/',
+  'src/advice/system.ts',
+  'src/api/reword.ts',
+  'src/base/suggestions.ts',
+  'src/content/files/write/already-there.ts',
+  'src/interfaces/gateway/links/style.ts',
+  'src/peer/autostart/',
+  'src/peer/mounts/sleep-guard.ts',
+  'src/peer/operations/names.ts',
+  'src/peer/operations/secret-file.ts',
+  'src/peer/thumbnails/decoder.ts',
+]
+
+/** A flag within a sentence. One in quotes is part of a line for the shell that starts a peer or a container. */
+function spelledOutFlags(source: Source): Finding[] {
+  if (withOwnFlags.some((prefix) => source.path.startsWith(prefix))) return []
+
+  return nodesOf(source.program).flatMap(({ node }) => {
+    const text = node.type === 'TemplateElement' ? (node.value as { cooked: unknown }).cooked : node.value
+    if (typeof text !== 'string' || !text.includes(' ') || text.startsWith('potluck ')) return []
+    if (!/(^| |(?<!var)\()(--[a-z]|-o\b)/.test(text.replace(/'--[^']*'/g, ''))) return []
+    return [`${source.path}:${lineOf(source, node.start)}: this string names a flag; take it from src/advice/option.ts`]
   })
 }
 

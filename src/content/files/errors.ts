@@ -1,6 +1,7 @@
 // The errors of converting between users' files and DAGs: invalid names, denied permissions, full disks and malformed
 // data.
 
+import { option } from '../../advice/option.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 
@@ -59,7 +60,7 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
     case 'ENOTEMPTY':
       return failed(
         'TARGET_EXISTS',
-        'something else is already there; a file or link is replaced only with --overwrite',
+        `something else is already there; a file or link is replaced only with ${option('overwrite')}`,
       )
     case 'EBUSY':
     case 'ETXTBSY':

@@ -4,6 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
+import { option } from '../../advice/option.ts'
 import type { NameInfo, NamePolicy, PastValue } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -55,7 +56,10 @@ export class Names {
 
     const { siblings, context } = requireConclusive(await this.#records.get(key, readBefore(options)))
     if (siblings.length < 2)
-      throw new RecordsError('NO_CONFLICT', `${quoted(name)} has no conflict to merge; set it without --merge`)
+      throw new RecordsError(
+        'NO_CONFLICT',
+        `${quoted(name)} has no conflict to merge; set it without ${option('merge')}`,
+      )
 
     // That read may have had fewer answers than a quorum. Without a context, the write reads at its own level.
     const replacing = needsSeveral(options.w) ? options : { ...options, context }

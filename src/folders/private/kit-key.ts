@@ -1,6 +1,8 @@
 // The printed form of a recovery kit's key: `potluckkit1-` and the secret with the kit's ID, then a dot and the
 // addresses of holders. Each part has a checksum, so the first can be typed alone. Pure.
+
 import { base32 } from 'multiformats/bases/base32'
+import { option } from '../../advice/option.ts'
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import { kitIdBytes } from '../../network/rights/kits.ts'
@@ -74,7 +76,7 @@ export function parseKitKey(typed: string): KitKey {
     )
   if (!addressBytes)
     throw invalid(
-      'this key is mistyped or incomplete after its dot, where the addresses are; correct that part, or leave it out and give --from',
+      `this key is mistyped or incomplete after its dot, where the addresses are; correct that part, or leave it out and give ${option('from')}`,
     )
 
   const id = base32.baseEncode(body.subarray(secretBytes))

@@ -6,7 +6,9 @@
 // - Holders store blocks in *groups*. An *ungrouped* state is one that a holder has but that no head names.
 // - A *locked state* is protected from deletion, and can be recovered by its time. In contrast, `hasLockedHead` means
 //   that this recovery lacks the key to a head.
+
 import type { CID } from 'multiformats/cid'
+import { option } from '../../advice/option.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { plainCid } from '../../core/sealed.ts'
 import { lastDateMs } from '../../core/units.ts'
@@ -102,7 +104,7 @@ export class RecoveredStates {
     const [first, last] = [all[0], all.at(-1)].map((ms) => new Date(ms ?? 0).toISOString())
     const why =
       all.length > 0
-        ? `choose one of that machine's locked states with --at, from ${first} to ${last}`
+        ? `choose one of that machine's locked states with ${option('atMs', '--at')}, from ${first} to ${last}`
         : 'that machine has no locked state of the folder'
     return new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${why}`)
   }

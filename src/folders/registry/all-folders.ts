@@ -4,6 +4,7 @@
 // file also explains what a name means if several folders have it.
 
 import type { CID } from 'multiformats/cid'
+import { option } from '../../advice/option.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
 import { requireName } from '../../content/records/names.ts'
@@ -265,7 +266,10 @@ export class AllFolders implements AsyncDisposable {
       if (folder.name === name && folder.access !== 'none') exists = acceptPartial(await isDefined(folder, request))
     }
     if (exists)
-      throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; choose another name with --name`)
+      throw new FoldersError(
+        'FOLDER_EXISTS',
+        `the folder '${name}' exists already; choose another name with ${option('name')}`,
+      )
 
     // Plain folders are checked against each other by `Folders`, whose errors give better advice.
     for (const open of this.all()) {

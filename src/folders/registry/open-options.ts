@@ -1,6 +1,8 @@
 // The options with which a folder is open on this machine, and the checks between them.
+
 import { join, resolve } from 'node:path'
 import * as folderAdvice from '../../advice/folders.ts'
+import { option } from '../../advice/option.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Keeps } from '../../content/pins/folder-set.ts'
 import type { Pins } from '../../content/pins/pins.ts'
@@ -79,7 +81,7 @@ export function nameTaken({ name, path }: OpenFolderRequest, here: string | unde
   const why = here ? `is open here already, at ${here}` : `exists already: ${folderAdvice.openExisting(name, path)}`
   return new FoldersError(
     'FOLDER_EXISTS',
-    `the folder '${name}' ${why}; for a separate folder, choose another name with --name`,
+    `the folder '${name}' ${why}; for a separate folder, choose another name with ${option('name')}`,
   )
 }
 

@@ -7,6 +7,7 @@
 
 import { createServer, type IncomingMessage, type Server, ServerResponse } from 'node:http'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
@@ -66,7 +67,7 @@ const openNetworkHeaders = {
 
 /** Throws NodeError API_FAILED. */
 export async function openGateway(deps: GatewayDeps, options: GatewayOptions): Promise<Gateway> {
-  const { host, port, network, naming = { what: 'the gateway', flag: '--gateway' } } = options
+  const { host, port, network, naming = { what: 'the gateway', flag: option('gateway') } } = options
   const server = limitedServer(network === 'open' ? openNetworkHeaders : securityHeaders)
   const requestLimiter = new ConcurrencyLimiter({
     perClient: gatewayLimits.requestsPerClient,

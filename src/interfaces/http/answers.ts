@@ -10,14 +10,14 @@ import { object, type Schema } from '../../api/schema.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Progress } from '../../core/progress.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
-import { describeError, NodeError } from '../../peer/home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import { askZoneWarning } from '../../peer/home/zone-warnings.ts'
 import { faultOf } from '../../peer/http-client/check.ts'
 import { Backlog } from './backlog.ts'
 import { markEndless } from './drain.ts'
 import type { Route } from './legacy.ts'
 import { httpLimits, httpTimes } from './limits.ts'
-import { abortOnDisconnect, accepts, drained, dropBody } from './replies.ts'
+import { abortOnDisconnect, accepts, describeForApi, drained, dropBody } from './replies.ts'
 import { readQuantities } from './typed-arguments.ts'
 
 type Args = Record<string, unknown>
@@ -266,7 +266,7 @@ function throttled(response: FastifyReply['raw'], report: (progress: Progress) =
 
 /** Describes an error without its HTTP status, which is of no use once the response has begun. */
 function errorForClient(error: unknown): object {
-  const { http: _http, ...description } = describeError(error)
+  const { http: _http, ...description } = describeForApi(error)
   return description
 }
 

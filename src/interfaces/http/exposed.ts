@@ -4,6 +4,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { type Worker, WorkerLoop } from '../../base/worker.ts'
@@ -63,7 +64,7 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
   if (!tls && !settings.insecure && !isLoopback)
     throw new NodeError(
       'CONFIG_INVALID',
-      `${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with --insecure`,
+      `${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with ${option('insecure')}`,
     )
 
   const serverOptions = options.headerBytesMax ? { maxHeaderSize: options.headerBytesMax } : {}

@@ -25,6 +25,7 @@ const schemas = {
     error: object({
       code: word(errorCodes),
       message: text('human-readable message'),
+      commandMessage: optional(text('the message with commands and flags in place of routes and options')),
       exit: count('exit code of the equivalent command'),
       reasons: optional(list(waitReason, 'only with UNSETTLED')),
     }),

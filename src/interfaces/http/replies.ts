@@ -1,7 +1,8 @@
 // Helpers for HTTP responses: content negotiation, backpressure, client disconnects and unread request bodies.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { sentenceOf } from '../../base/errors.ts'
+import { messageFor } from '../../api/reword.ts'
+import { CodedError, sentenceOf } from '../../base/errors.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
 
 export function accepts(request: FastifyRequest, type: string): boolean {
@@ -63,9 +64,16 @@ export function dropBody(request: IncomingMessage): IncomingMessage {
   return request.removeAllListeners('readable').resume()
 }
 
+/** Describes an error with routes and options, for programs. Commands and the page show its `commandMessage`. */
+export function describeForApi(error: unknown): ReturnType<typeof describeError> {
+  const described = describeError(error)
+  const message = error instanceof CodedError ? messageFor('http', error) : described.message
+  return message === described.message ? described : { ...described, message, commandMessage: described.message }
+}
+
 /** An error handler that answers in the API's format. */
 export function sendError(error: unknown, _request: FastifyRequest, reply: FastifyReply): void {
-  const { http, ...shownError } = describeError(asRequestError(error))
+  const { http, ...shownError } = describeForApi(asRequestError(error))
   void reply.status(http).send({ error: shownError })
 }
 

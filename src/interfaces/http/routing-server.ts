@@ -6,6 +6,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
+import { option } from '../../advice/option.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
@@ -76,7 +77,7 @@ export async function openRoutingServer(
   routeRouting(app, deps, { hubs: false })
   deps.drain?.watch(app.server)
 
-  const boundPort = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
+  const boundPort = await listen(app, { host, port, what: 'the index of this hub', flag: option('routing') })
   return { address: `http://${host}:${boundPort}`, port: boundPort, [Symbol.asyncDispose]: async () => app.close() }
 }
 

@@ -4,6 +4,7 @@
 
 import type { RequestListener } from 'node:http'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
+import { option } from '../../advice/option.ts'
 import { listOperations } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -83,7 +84,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   const { host } = options
   const everyAddress = host === '[::1]' || host === '::1' ? '::' : '0.0.0.0'
   const where = { host: options.published ? everyAddress : host, port: options.port }
-  const port = await listen(app, { ...where, what: 'the API', flag: '--api' })
+  const port = await listen(app, { ...where, what: 'the API', flag: option('api') })
 
   return {
     address: `http://${host}:${port}`,

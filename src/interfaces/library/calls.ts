@@ -3,6 +3,7 @@
 // A call has three steps: `prepare` copies its arguments, `answer` or `iterate` runs it, and `#release` cleans up.
 
 import type { LongOptions, Operation } from '../../api/operation.ts'
+import { messageFor } from '../../api/reword.ts'
 import type { Fields } from '../../api/schema.ts'
 import { CodedError } from '../../base/errors.ts'
 import { abandoned } from '../../base/failures.ts'
@@ -131,7 +132,7 @@ class LibraryCall {
     } catch (error) {
       // Prefer a potluck error to the abort reason, because it may say how much of the work was done.
       if (!(error instanceof CodedError)) this.#controller.signal.throwIfAborted()
-      throw error
+      throw forLibrary(error)
     } finally {
       this.#release()
     }
@@ -185,7 +186,7 @@ class LibraryCall {
       signal.throwIfAborted()
     } catch (error) {
       if (signal.reason === closedByCaller) return
-      throw signal.aborted ? signal.reason : error
+      throw signal.aborted ? signal.reason : forLibrary(error)
     } finally {
       this.#release()
       await this.#cleanup
@@ -212,6 +213,18 @@ class LibraryCall {
       },
     }
   }
+}
+
+/** The error with methods and options in place of commands. It is copied, since the peer may report it elsewhere too. */
+export function forLibrary(error: unknown): unknown {
+  if (!(error instanceof CodedError)) return error
+
+  const message = messageFor('library', error)
+  if (message === error.message) return error
+
+  const copy = new Error(message, 'cause' in error ? { cause: error.cause } : {})
+  const stack = error.stack?.replace(error.message, () => message)
+  return Object.assign(Object.setPrototypeOf(copy, Object.getPrototypeOf(error)), error, { stack })
 }
 
 /** Throws REQUEST_INVALID. */

@@ -12,7 +12,7 @@ import { openPeer } from '../../peer/operations/open.ts'
 import { Drain } from '../http/drain.ts'
 import { openProtocol, openProtocols } from '../servers/protocols.ts'
 import { openHubIndex, openServers, type ServersDeps } from '../servers/servers.ts'
-import { Calls, onAbort, signalFrom } from './calls.ts'
+import { Calls, forLibrary, onAbort, signalFrom } from './calls.ts'
 import { wrongArgument } from './errors.ts'
 import { homeFrom, logFrom, settingsFrom } from './open-options.ts'
 import type { Options } from './options.ts'
@@ -32,7 +32,13 @@ interface Opened {
 /** Keyed by the peer's `identity` function, so that a proxy or a shallow copy of the peer is found too. */
 const openedPeers = new WeakMap<Peer['identity'], Opened>()
 
-export async function open(options: Options): Promise<Peer> {
+const rethrow = (error: unknown): Promise<never> => Promise.reject(forLibrary(error))
+
+export function open(options: Options): Promise<Peer> {
+  return openWith(options).catch(rethrow)
+}
+
+async function openWith(options: Options): Promise<Peer> {
   const log = logFrom(options.log)
   const givenSettings = settingsFrom(options, log)
   const callerSignal = signalFrom(options.signal)
@@ -99,7 +105,11 @@ export function partsOf(peer: unknown): Opened {
   return parts
 }
 
-export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: Options): Promise<Listener> {
+export function serve(protocol: 's3' | 'webdav', peer: unknown, options: Options): Promise<Listener> {
+  return openListener(protocol, peer, options).catch(rethrow)
+}
+
+async function openListener(protocol: 's3' | 'webdav', peer: unknown, options: Options): Promise<Listener> {
   const { local, calls, scope, drain } = partsOf(peer)
   calls.requireOpen()
 

@@ -5,8 +5,8 @@ import { sayWrong } from './parts/notice.js'
 const passStorageKey = 'potluck.pass'
 
 export class PeerError extends Error {
-  constructor({ code, message }) {
-    super(message)
+  constructor({ code, message, commandMessage = message }) {
+    super(commandMessage)
     this.code = code
   }
 }

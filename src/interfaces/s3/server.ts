@@ -1,6 +1,7 @@
 // The S3 server: authenticates each request, runs its operation, and turns every failure into S3's own error.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { option } from '../../advice/option.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -62,7 +63,7 @@ export async function openS3(
   const handler: Handler = (incoming, response) => {
     handleHttp(deps, incoming, response).catch(() => response.destroy())
   }
-  const exposed = await openExposed(handler, { address, what: 'S3', flag: '--s3', settings, drain, clock, log })
+  const exposed = await openExposed(handler, { address, what: 'S3', flag: option('s3'), settings, drain, clock, log })
 
   const serveRelayed = relayedRequestServer(deps, drain)
   served.uploadHosts.servers.add(serveRelayed)

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -91,7 +92,7 @@ export function openWebdav(
   const handler = (request: IncomingMessage, response: ServerResponse): void => {
     respond(deps, request, response).catch(() => response.destroy())
   }
-  return openExposed(handler, { address, what: 'WebDAV', flag: '--webdav', settings, drain, clock, log })
+  return openExposed(handler, { address, what: 'WebDAV', flag: option('webdav'), settings, drain, clock, log })
 }
 
 /** Answers a request, and turns any failure into a refusal. */

@@ -1,7 +1,9 @@
 // Finds the folders that an access key is limited to. The key's `folders` lists each private folder by its ID, and each
 // plain (not private) folder by its name. `plainIds` adds the IDs of the plain ones, so that the key gives no access to
 // another folder that later takes one of their names.
+
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -20,7 +22,9 @@ export async function presentFolders(folders: AllFolders, options: Abortable): P
   const all = requireConclusive(await folders.plain.known(options))
   if (all.length === 0) return unlimited
   if (all.length > keyLimits.foldersMax)
-    throw invalid(`a device can use at most ${keyLimits.foldersMax} folders; choose them with --folder`)
+    throw invalid(
+      `a device can use at most ${keyLimits.foldersMax} folders; choose them with ${option('folders', '--folder')}`,
+    )
 
   return { folders: all.map(({ name }) => name), plainIds: all.flatMap(({ ids }) => ids) }
 }

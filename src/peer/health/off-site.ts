@@ -1,7 +1,9 @@
 // Describes the content that has no copy in a second zone (each such entry is a "lack"), and warns about unnamed or
 // misspelled zones. A zone is a set of machines that can be lost together. A site is a zone as it counts for safety;
 // see `siteOf` in src/core/member.ts. These are pure functions.
+
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { OffSite, OffSiteLack, ZoneWarning } from '../../api/off-site.ts'
 import type { OnOneSite } from '../../content/pins/ports.ts'
 import { type RingMember, siteOf, sitesOf } from '../../core/member.ts'
@@ -166,7 +168,7 @@ const explanations = (folder: string): Record<OffSiteLack['cause'], Explanation>
   },
   excluded: {
     why: 'the machines of only one zone keep copies of it',
-    mend: 'keep the whole folder, without --lean or --only, on a machine in another zone',
+    mend: `keep the whole folder, without ${option('lean')} or ${option('only')}, on a machine in another zone`,
     isOptional: true,
   },
   single: { why: 'only one copy is wanted' },

@@ -118,6 +118,8 @@ export const exitCodes = {
 export interface ShownError {
   code: string
   message: string
+  /** The message with commands and flags, if `message` names routes and options instead. */
+  commandMessage?: string
   exit: number
   /** What `wait` was still waiting for; only with the code UNSETTLED. */
   reasons?: readonly WaitReason[]
@@ -128,7 +130,8 @@ export class RelayedError extends Error {
   readonly code: string
   readonly shown: ShownError
 
-  constructor(shown: ShownError) {
+  constructor({ commandMessage, ...given }: ShownError) {
+    const shown = { ...given, message: commandMessage ?? given.message }
     super(shown.message)
     this.name = 'RelayedError'
     this.code = shown.code

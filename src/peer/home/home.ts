@@ -4,6 +4,7 @@
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { option } from '../../advice/option.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { keepFirstError } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
@@ -201,7 +202,8 @@ export class Home {
       if (codeOf(error) === 'ENOENT') return undefined
 
       const code = error instanceof SyntaxError ? 'CONFIG_INVALID' : 'HOME_INVALID'
-      const hint = codeOf(error) === 'EACCES' ? '; if its peer runs as root or another user, use sudo with --home' : ''
+      const hint =
+        codeOf(error) === 'EACCES' ? `; if its peer runs as root or another user, use sudo with ${option('home')}` : ''
       throw new NodeError(code, `${this.at(name)} cannot be read: ${sentenceOf(error)}${hint}`, { cause: error })
     }
   }

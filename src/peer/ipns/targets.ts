@@ -1,6 +1,8 @@
 // Finds the IPNS key that points at some content, for the operations that would take that content away.
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
@@ -28,6 +30,6 @@ export async function requireNoKeyAt(components: KeyRecords, cid: CID, options: 
   const key = await keyPointingAt(components, cid, options)
   if (!key) return
 
-  const advice = `point it elsewhere with '${commands.namePublish()}' and --key, or run '${commands.ipnsRm(key.label)}'`
+  const advice = `point it elsewhere with '${commands.namePublish()}' and ${option('key')}, or run '${commands.ipnsRm(key.label)}'`
   throw new NodeError('STILL_NAMED', `${cid} stays published, because the IPNS key '${key.label}' names it: ${advice}`)
 }

@@ -3,6 +3,7 @@
 //
 // A *locked state* is an earlier state of a folder that holders must keep until its lock expires, even if the folder
 // is removed. `kit restore --at` asks for such a state, and sets `isLockedOnly`.
+import { option } from '../../advice/option.ts'
 import { times } from '../../core/times.ts'
 import { getsKeys, isOrphaned } from '../../network/rights/kits.ts'
 import { folderIdOf } from '../../network/rights/statement.ts'
@@ -107,7 +108,7 @@ function unrestorableProblemsOf(inventory: Inventory, isLockedOnly: boolean): st
   const absent = absentNamesOf(inventory)
   for (const name of absent) {
     const what = withLocks.has(name)
-      ? 'only locked states of this folder; restore one with --at'
+      ? `only locked states of this folder; restore one with ${option('atMs', '--at')}`
       : 'no data of this folder'
     problems.push(`${name}: the machines that answered have ${what}`)
   }

@@ -2,6 +2,7 @@
 // downloads each folder, with the same procedure as for a folder's recovery key.
 
 import { join } from 'node:path'
+import { option } from '../../advice/option.ts'
 import type { KitRestored } from '../../api/kits.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -124,7 +125,7 @@ function incompleteRestore(
 
   return new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `the restore is incomplete: ${problems.join('; ')}. Restored: ${summary}. Run the command again once that is fixed, or with another machine in --from; it adds what is missing${trashNote}`,
+    `the restore is incomplete: ${problems.join('; ')}. Restored: ${summary}. Run the command again once that is fixed, or with another machine in ${option('from')}; it adds what is missing${trashNote}`,
   )
 }
 

@@ -2,6 +2,7 @@
 // its *ledger* (the signed history of roles and keys), whose signatures are verified here. It then sends every folder's
 // *heads* (published states) and *groups* (lists of blocks). The survey stores nothing. `kit check` and `kit restore`
 // both begin here.
+import { option } from '../../advice/option.ts'
 import type { KitHolder } from '../../api/kits.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -76,7 +77,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
   if (addresses.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
-      'this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with --from HOST',
+      `this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with ${option('from')} HOST`,
     )
 
   const outcomes = await askAll(visiting, key, addresses)
@@ -165,12 +166,12 @@ function unanswered(failures: readonly unknown[], holders: readonly KitHolder[])
   if (isKitUnknown)
     return new FoldersError(
       'RECOVERY_REFUSED',
-      `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with --from`,
+      `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with ${option('from')}`,
     )
 
   return new NetError(
     'DIAL_FAILED',
-    `no machine that stores the folders could be reached (${list}). Name one with --from HOST`,
+    `no machine that stores the folders could be reached (${list}). Name one with ${option('from')} HOST`,
     { retryable: true },
   )
 }

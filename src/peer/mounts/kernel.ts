@@ -1,7 +1,9 @@
 // Lists the operating system's mounts and unmounts potluck's. Listing reads only the system's mount table, so it does
 // not block on a mount that hangs.
+
 import { execFile } from 'node:child_process'
 import { readFile, statfs } from 'node:fs/promises'
+import { option } from '../../advice/option.ts'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { parseMounts } from '../../content/files/system/mounts.ts'
@@ -49,7 +51,7 @@ export async function unmount(path: string, { force }: { force: boolean }): Prom
   if (!/resource busy/i.test(failure)) throw new NodeError('MOUNT_FAILED', `cannot unmount ${path}: ${failure}`)
   throw new NodeError(
     'MOUNT_BUSY',
-    `${path} is in use: close the files and leave the directories in it, or unmount it with --force`,
+    `${path} is in use: close the files and leave the directories in it, or unmount it with ${option('force')}`,
   )
 }
 

@@ -2,6 +2,7 @@
 // whether an invite may be followed. The ledger is the signed history of roles.
 
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import { isSameMachineName } from '../../core/input/names.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -99,7 +100,7 @@ export function isRenewal({ members }: Components, addresses: readonly string[])
   const noun = others.length === 1 ? 'member' : 'members'
   throw new NodeError(
     'IN_CLUSTER',
-    `this peer is in a cluster with ${others.length} other ${noun}: run '${commands.leave()}' first, or use another --home`,
+    `this peer is in a cluster with ${others.length} other ${noun}: run '${commands.leave()}' first, or use another ${option('home')}`,
   )
 }
 

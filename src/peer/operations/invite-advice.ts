@@ -1,6 +1,8 @@
 // Tells the user if an invite will work only on this machine or in the local network, and how to fix that. The
 // *rendezvous* lets machines find each other through third parties. A *hub* is a reachable peer that connects others.
+
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { Invited } from '../../api/cluster.ts'
 import { disclosureOf, isRendezvous } from '../../core/rendezvous.ts'
 import { isLoopbackAddress, parseAddress, tcpEndpoint } from '../../network/p2p/addresses.ts'
@@ -39,7 +41,7 @@ export function placesOfInvite(
     return `a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with '${commands.connect()}' and the address that its '${commands.start()}' shows`
 
   if (parsedAddresses.every(isLoopbackAddress))
-    return `the invite works only on this machine, because the peer has only loopback addresses. Connect to a network, or run '${commands.configListen('/ip4/0.0.0.0/tcp/4101')}' and restart the peer without --listen; then invite again`
+    return `the invite works only on this machine, because the peer has only loopback addresses. Connect to a network, or run '${commands.configListen('/ip4/0.0.0.0/tcp/4101')}' and restart the peer without ${option('listen')}; then invite again`
 
   const tcpPorts = parsedAddresses.flatMap((address) => tcpEndpoint(address)?.port ?? [])
   const port = tcpPorts[0] ?? defaultPort

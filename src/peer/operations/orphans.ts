@@ -4,6 +4,7 @@
 
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { OrphanInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { PinsError } from '../../content/pins/errors.ts'
@@ -89,7 +90,7 @@ async function requireUnused(
   if (pinOrFolder !== undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${pinOrFolder}' still exists and may need this orphan; use --restore instead`,
+      `'${pinOrFolder}' still exists and may need this orphan; use ${option('restore')} instead`,
     )
 }
 

@@ -2,6 +2,7 @@
 
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { OptionsOf } from '../../api/operation.ts'
 import type { PinInfo, PinsSet, pinOperations } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -26,7 +27,8 @@ export function setPinCopies(
 ): Promise<PinsSet> {
   return deps.operations.run(options, async (signal) => {
     const refs = [given ?? []].flat()
-    if (copies === undefined) throw new NodeError('REQUEST_INVALID', 'give the number of copies with --copies')
+    if (copies === undefined)
+      throw new NodeError('REQUEST_INVALID', `give the number of copies with ${option('copies')}`)
     requireOneSelection(refs, { all })
     requireValidPinRequest(deps.pinning(), { copies })
 
@@ -54,7 +56,7 @@ export function setPinCopies(
 function requireOneSelection(refs: readonly string[], { all }: { all: boolean }): void {
   const hasRefs = refs.length > 0
   const isBothOrNeither = all === hasRefs
-  if (isBothOrNeither) throw new NodeError('REQUEST_INVALID', 'either name the pins, or give --all')
+  if (isBothOrNeither) throw new NodeError('REQUEST_INVALID', `either name the pins, or give ${option('all')}`)
 }
 
 type Chosen = Pick<PinInfo, 'cid' | 'copies'>
@@ -102,7 +104,7 @@ function folderRefusal(ref: string): NodeError {
 function unconfirmed(pinCount: number, copies: number): NodeError {
   const effect = `this lowers ${counted(pinCount, 'pin')} to ${counted(copies, 'copy', 'copies')} and releases the others`
 
-  return new NodeError('CONFIRMATION_NEEDED', `${effect}; confirm that with --yes, or the option 'lower'`)
+  return new NodeError('CONFIRMATION_NEEDED', `${effect}; confirm that with ${option('lower', '--yes')}`)
 }
 
 function notesOf(

@@ -5,6 +5,7 @@
 
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { Added, PinningOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { PinInfo } from '../../api/pins.ts'
@@ -73,7 +74,7 @@ export function requireValidPinRequest(pinning: PinningDeps, request: PinRequest
   if (wait !== undefined && wait > wanted)
     throw new PinsError(
       'COPIES_INVALID',
-      `waiting for ${wait} of ${wanted} copies would never end; ask for --copies ${wait} too`,
+      `waiting for ${wait} of ${wanted} copies would never end; raise ${option('copies')} to ${wait}`,
     )
 
   if (expiresMs !== undefined) requireFutureExpiry(expiresMs, pinning.clock.nowMs())

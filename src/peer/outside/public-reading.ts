@@ -1,6 +1,8 @@
 // The option `public` of `get` and `pin add`: reads a CID or an IPNS name in the open network. A cluster never does
 // that unless it is asked, because every request shows strangers what it is looking for.
+
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
@@ -40,7 +42,7 @@ export async function readAsAsked<T>(
     const mayBeOutside = isPrivate && !options.isByKey && codeOf(error) === 'NO_PROVIDERS' && almostCid.test(ref)
     if (!mayBeOutside) throw error
 
-    const why = `${sentenceOf(error)}; with --public, the open network is asked instead`
+    const why = `${sentenceOf(error)}; with ${option('public')}, the open network is asked instead`
     throw new ExchangeError('NO_PROVIDERS', why, { retryable: true, cause: error })
   }
 }
@@ -72,7 +74,10 @@ async function readOutside<T>(
 
   const outsideResolvers: NameResolvers = {
     ipns: { resolve: async (name, options) => await (await network()).ipns.resolve(name, options) },
-    names: { get: () => Promise.reject(new NodeError('REQUEST_INVALID', '--public takes only a CID or an IPNS name')) },
+    names: {
+      get: () =>
+        Promise.reject(new NodeError('REQUEST_INVALID', `${option('public')} takes only a CID or an IPNS name`)),
+    },
   }
   const resolved = await reading.resolve(ref, { signal, restrict: () => outsideResolvers })
   const { root } = resolved

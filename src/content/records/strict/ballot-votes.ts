@@ -1,5 +1,6 @@
 // What both rounds of a ballot (compare-and-set.ts) have in common: which members vote on a key, and what follows from
 // the outcome of their vote.
+import { option } from '../../../advice/option.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import { RecordsError } from '../errors.ts'
 import { strictLimits } from '../limits.ts'
@@ -59,7 +60,7 @@ function tooFewVoters(
   const counts = `needs ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
   const doubt = change?.wasProposed ? ' (it may still take effect)' : ''
   const mayBePlain = change?.isConditional === false && !strictPolicyOf(layout.policies, key)
-  const alternative = mayBePlain ? '. You can also write without --strict' : ''
+  const alternative = mayBePlain ? `. You can also write without ${option('strict')}` : ''
 
   const sentence = `this ${what} ${counts}${doubt}; ${advice}${alternative}`
   return new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })

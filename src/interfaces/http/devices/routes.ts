@@ -10,14 +10,14 @@ import type { Grant } from '../../../peer/access-keys/record.ts'
 import { devicePeer, isForDevices, notForDevices } from '../../../peer/devices/device-peer.ts'
 import { notPaired } from '../../../peer/devices/devices.ts'
 import { deviceError } from '../../../peer/devices/errors.ts'
-import { describeError, NodeError } from '../../../peer/home/errors.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { serveOperations } from '../answers.ts'
 import { eventsPath, serveEvents } from '../events.ts'
 import { FailedLogins } from '../failed-logins.ts'
 import { isFileRequest, serveFiles } from '../files.ts'
 import { servePageFiles } from '../page.ts'
-import { asRequestError } from '../replies.ts'
+import { asRequestError, describeForApi } from '../replies.ts'
 import { Credentials, type Proof, resumePath } from './credentials.ts'
 
 /** Routes that need no credentials. The files of the page hold no secret. */
@@ -48,7 +48,7 @@ export function routeDevices(app: FastifyInstance, deps: RouteDeps): void {
   })
 
   app.setErrorHandler((error, _request, reply) => {
-    const { http, ...shown } = describeError(deviceError(asRequestError(error), log))
+    const { http, ...shown } = describeForApi(deviceError(asRequestError(error), log))
     void reply.status(http).send({ error: shown })
   })
   app.setNotFoundHandler((request) => {

@@ -1,5 +1,7 @@
 // The network checks of `potluck doctor`: reachability, bootstrap peers and hubs. Pure.
+
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { Reach } from '../../../network/p2p/reach/verdict.ts'
@@ -50,7 +52,7 @@ export function outdatedSecret([address]: readonly string[]): Trouble | undefine
   if (address === undefined) return undefined
   return {
     what: `${address} answers, but does not accept this machine's connections`,
-    mend: `check its load and its log; if one of the two machines missed a change of the cluster secret, run '${commands.invite()}' on a machine of the cluster ('${commands.inviteHub()}' for a hub, and with --role for a machine that is not an admin), and '${commands.join('INVITE')}' on the machine that has the old secret`,
+    mend: `check its load and its log; if one of the two machines missed a change of the cluster secret, run '${commands.invite()}' on a machine of the cluster ('${commands.inviteHub()}' for a hub, and with ${option('role')} for a machine that is not an admin), and '${commands.join('INVITE')}' on the machine that has the old secret`,
   }
 }
 
@@ -72,7 +74,7 @@ export function bootstrapCheck({
   const mend =
     connections > 0
       ? `other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from '${commands.configBootstrap()}'`
-      : `check that the machine is on and reachable; if its address has changed, run '${commands.invite()}' there, with --role if this machine is not an admin, and '${commands.join('INVITE')}' here`
+      : `check that the machine is on and reachable; if its address has changed, run '${commands.invite()}' there, with ${option('role')} if this machine is not an admin, and '${commands.join('INVITE')}' here`
 
   // The check passes if other peers are connected, but keeps its advice.
   return { ...failedCheck('bootstrap', `${subject} not answer`, mend), ok: connections > 0 }

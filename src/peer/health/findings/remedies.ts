@@ -1,6 +1,8 @@
 // The remedies for findings, each as a typed action and as a sentence. The simulator carries out the action, and checks
 // that the finding ends. Most notes, and most findings that end by themselves, have no remedy. Pure.
+
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { Remedy } from '../../../api/findings.ts'
 import type { OffSiteLack } from '../../../api/off-site.ts'
 import { stagedAdvice, strandedAdvice } from '../../mounts/text.ts'
@@ -176,7 +178,7 @@ function forSingle(
 
   return {
     action: 'keepWhole',
-    text: `${inviteText}, or keep the whole folder on one more machine: open it there without --lean or --only, or run '${commands.folderSelectAll(folder)}' and '${commands.folderSetNoLean(folder)}'`,
+    text: `${inviteText}, or keep the whole folder on one more machine: open it there without ${option('lean')} or ${option('only')}, or run '${commands.folderSelectAll(folder)}' and '${commands.folderSetNoLean(folder)}'`,
   }
 }
 

@@ -1,6 +1,8 @@
 // `import --from-kubo`: moves a Kubo node's pins, file tree and IPNS keys in, and reports what stays behind. It keeps no
 // state of its own. A repetition skips the pins that exist, so it also resumes an interrupted run.
+
 import { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { KuboImported, KuboImportOptions, LeftBehind } from '../../../api/kubo-import.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -110,7 +112,7 @@ async function notesOnServing({ publishList }: ImportDeps, options: Abortable): 
 
 function swarmWarning(swarm: Swarm): string {
   const finding = swarm === 'private' ? 'this Kubo is in a private swarm' : 'this Kubo may be in a private swarm'
-  return `${finding}, and its content would become public; --yes confirms that`
+  return `${finding}, and its content would become public; ${option('yes')} confirms that`
 }
 
 async function existingPins({ pinning }: ImportDeps, options: Abortable): Promise<Map<string, ExistingPin>> {

@@ -1,5 +1,7 @@
 // Moves Kubo's IPNS keys, each with the value and the sequence number of its last record.
+
 import { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { LeftBehind, MovedKey } from '../../../api/kubo-import.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -51,7 +53,7 @@ export async function moveKeys(
         outcome.left.push({
           kind: 'key',
           label: kuboKey.key,
-          why: "keys are read only from Kubo's repository (--repo)",
+          why: `keys are read only from Kubo's repository (${option('repo')})`,
         })
       continue
     }

@@ -1,6 +1,7 @@
 // Refuses a join if this peer would lose access to content by joining another cluster, or by becoming a storage
 // machine. The checks read the store directly, so that they work without a running peer.
 
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { indexRow } from '../../../content/records/rows.ts'
 import type { Store } from '../../../content/store/open.ts'
@@ -27,7 +28,7 @@ export function requireNoReadableContent(store: Pick<Store, 'table' | 'pins'>): 
 
   throw new NodeError(
     'IN_CLUSTER',
-    `this invite is for a storage machine, which could no longer read the ${contentKinds.join(' and ')} in this home directory; join with a new directory as --home`,
+    `this invite is for a storage machine, which could no longer read the ${contentKinds.join(' and ')} in this home directory; join with a new directory as ${option('home')}`,
   )
 }
 
@@ -44,6 +45,6 @@ export async function requireNoPrivateFolders(own: OwnLedger | undefined, option
 
   throw new NodeError(
     'IN_CLUSTER',
-    'this machine is the only reader of a private folder, which cannot move to another cluster; invite the other machine from here, or join with a new directory as --home',
+    `this machine is the only reader of a private folder, which cannot move to another cluster; invite the other machine from here, or join with a new directory as ${option('home')}`,
   )
 }

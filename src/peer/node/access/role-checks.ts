@@ -2,6 +2,7 @@
 // folder's only reader, or the only copy of some content or records.
 
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { groupPrefix, type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { CoreError } from '../../../core/block.ts'
@@ -30,7 +31,7 @@ export async function requireMayBeForgotten(cluster: Readers, peer: PeerId, opti
   if ((await countSoleReads(cluster, peer, options)) === 0) return
 
   throw refused(
-    `${peer} is the only reader of a private folder, which would then open only with its recovery key or a recovery kit; if that machine is lost for good, add --accept-loss`,
+    `${peer} is the only reader of a private folder, which would then open only with its recovery key or a recovery kit; if that machine is lost for good, add ${option('acceptLoss')}`,
   )
 }
 

@@ -1,7 +1,9 @@
 // The operations on private folders: sharing one, granting and revoking access, and recovery.
 // Each method checks its arguments, runs as one operation, and returns the API's types. The ledger is the signed
 // history of who may read each folder. A recovery key is a printed secret that restores one folder.
+
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -193,7 +195,10 @@ async function recover(
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)
-    throw new NodeError('REQUEST_INVALID', 'give --from with the address of a machine that stores the folder')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `give ${option('from')} with the address of a machine that stores the folder`,
+    )
   const address = typedAddress(String(given.from))
   const path = await deps.placeOf(given.path)
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)

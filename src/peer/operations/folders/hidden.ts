@@ -3,6 +3,7 @@
 // The messages about them are in hidden-text.ts.
 
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -126,7 +127,10 @@ export async function checkNewName(
   if (hidden.length === 0) return {}
 
   if (isEmptyDirectory)
-    throw new NodeError('CONFIRMATION_NEEDED', `${possibleNamesake(name, hidden)}. --yes shares a separate folder`)
+    throw new NodeError(
+      'CONFIRMATION_NEEDED',
+      `${possibleNamesake(name, hidden)}. ${option('yes')} shares a separate folder`,
+    )
   return {
     note: `this is a new folder, and a private folder that this machine cannot read may have the same name. If you meant that one, remove this one with '${commands.folderRm()}', and ${accessAdvice(hidden, name)}`,
   }

@@ -1,6 +1,7 @@
 // The operations on the history of a folder: listing and comparing versions, restoring them, and purging them.
 // src/folders decides what they change, and who may run them.
 
+import { option } from '../../../advice/option.ts'
 import type { FolderChange } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -101,14 +102,23 @@ function requireRestoreFlags({ locked, affectedOnly, snapshot, output }: Restore
   requireFlag('affectedOnly', affectedOnly)
 
   if (affectedOnly && (snapshot === undefined || output !== undefined))
-    throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `${option('affectedOnly')} needs ${option('snapshot')}, and restores in place, without ${option('output', '-o')}`,
+    )
   if (locked && output === undefined)
-    throw new NodeError('REQUEST_INVALID', '--locked writes a copy; give its destination with -o')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `${option('locked')} writes a copy; give its destination with ${option('output', '-o')}`,
+    )
 }
 
 function requireCopyFlags({ dryRun, skipUnavailable }: RestoreOptions): void {
   if (dryRun || skipUnavailable)
-    throw new NodeError('REQUEST_INVALID', '--dry-run and --skip-unavailable are for restoring in place, without -o')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `${option('dryRun')} and ${option('skipUnavailable')} are for restoring in place, without ${option('output', '-o')}`,
+    )
 }
 
 function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['purge'] {

@@ -1,6 +1,7 @@
 // Restores a copy of a folder, from the live folder or else from the locked data on this machine (see locked.ts).
 // The locked data can be restored even if the folder or the membership is gone.
 
+import { option } from '../../../advice/option.ts'
 import type { RestoredFolder } from '../../../api/folder-restore.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
@@ -89,8 +90,7 @@ async function restoreLocked(
 ): Promise<RestoredFolder> {
   const { folder, top, seenMs, steps } = await lockedContent(lockedCopies, name, request)
   if (!top?.files) {
-    const advice =
-      'for deleted files, use --locked --at with a time at which they existed, even one before the first locked state'
+    const advice = `for deleted files, use ${option('locked')} ${option('atMs', '--at')} with a time at which they existed, even one before the first locked state`
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files at the chosen time; ${advice}`)
   }
 

@@ -2,6 +2,7 @@
 // src/folders/conversion does the work.
 
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { Affected, Converted } from '../../../api/folder-conversion.ts'
 import { sleep } from '../../../base/clock.ts'
 import { CodedError, sentenceOf } from '../../../base/errors.ts'
@@ -90,7 +91,7 @@ function requireNothingAffected(folderName: string, affected: readonly Affected[
   const listed = affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
   throw new NodeError(
     'CONFIRMATION_NEEDED',
-    `making '${folderName}' private affects ${listed}; confirm that with --yes`,
+    `making '${folderName}' private affects ${listed}; confirm that with ${option('yes')}`,
   )
 }
 

@@ -1,6 +1,8 @@
 // Sentences about a recovered folder, for errors and for the commands.
 // It imports only types, so the command line can load it without loading a peer.
+
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { RecoveredFolder } from '../../../api/folder-access.ts'
 
 const pathsNamed = 20
@@ -61,5 +63,5 @@ const counted = (number: number, noun: string): string => `${number} ${noun}${nu
 
 export function trashText(names: readonly string[]): string {
   const listed = names.map((name) => JSON.stringify(name)).join(', ')
-  return `In the trash, and not restored: ${listed}. '${commands.kitRestore()}' with --trash restores as much of that data as other machines still store`
+  return `In the trash, and not restored: ${listed}. '${commands.kitRestore()}' with ${option('trash')} restores as much of that data as other machines still store`
 }

@@ -8,6 +8,7 @@
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { RestoredFolder } from '../../../api/folder-restore.ts'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -202,7 +203,10 @@ export async function writeDirectory(
   const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
   return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'TARGET_EXISTS') throw error
-    throw new FilesError('TARGET_EXISTS', `'${output}' has other content already; choose a new path for -o`)
+    throw new FilesError(
+      'TARGET_EXISTS',
+      `'${output}' has other content already; choose a new path for ${option('output', '-o')}`,
+    )
   })
 }
 
@@ -277,7 +281,7 @@ function unavailable(paths: string[]): FoldersError {
 
   return new FoldersError(
     'VERSION_UNAVAILABLE',
-    `nothing was restored, because no online machine has that version of ${named.join(', ')}${more}; start the machines that are offline, or restore the other files with --skip-unavailable`,
+    `nothing was restored, because no online machine has that version of ${named.join(', ')}${more}; start the machines that are offline, or restore the other files with ${option('skipUnavailable')}`,
     { retryable: true },
   )
 }

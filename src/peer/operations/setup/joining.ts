@@ -2,6 +2,7 @@
 // of the cluster that this machine has already joined.
 
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import type { Joined } from '../../../api/cluster.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -84,7 +85,7 @@ function inOtherCluster({ isOutside }: { isOutside: boolean }): NodeError {
 
   return new NodeError(
     'IN_CLUSTER',
-    `this machine has joined another cluster, and setup never leaves one; run '${command}' first, or use another --home`,
+    `this machine has joined another cluster, and setup never leaves one; run '${command}' first, or use another ${option('home')}`,
   )
 }
 

@@ -1,5 +1,6 @@
 // Limits what a sender decides on a guest's disk: the default name of the target, and the permissions.
 
+import { option } from '../../../advice/option.ts'
 import { platform } from '../../../base/platform.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { type Attributes, futurePath } from '../../../content/files/system/disk.ts'
@@ -36,13 +37,13 @@ export async function requireApartFromHome(home: Home, target: string): Promise<
   if (isWithin(target, homePath) || isWithin(homePath, target))
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${target}' contains potluck's home directory or is inside it; choose another with --output`,
+      `'${target}' contains potluck's home directory or is inside it; choose another with ${option('output')}`,
     )
 }
 
 export function takenName(path: string): FilesError {
   return new FilesError(
     'TARGET_EXISTS',
-    `'${path}' exists already, and the sender chose that name; choose this or another path with --output`,
+    `'${path}' exists already, and the sender chose that name; choose this or another path with ${option('output')}`,
   )
 }

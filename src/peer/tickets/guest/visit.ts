@@ -1,7 +1,9 @@
 // The first request of a *guest*, who has a *ticket* for another person's link: presents the ticket to that owner, and
 // turns a refusal into an error for people.
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { sleep, systemClock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -49,7 +51,7 @@ const refusals: Record<GuestRefusal, [NodeErrorCode, string]> = {
     'this ticket has ended: the sender has revoked it, has stopped sending, or has changed a file',
   ],
   gone: ['LINK_ENDED', 'what this ticket was made for has been deleted or renamed'],
-  'needs password': ['LINK_PASSWORD', 'this ticket needs a password; give it with --password'],
+  'needs password': ['LINK_PASSWORD', `this ticket needs a password; give it with ${option('password')}`],
   'wrong password': ['LINK_PASSWORD', 'the password is wrong'],
   guesses: ['LINK_UNAVAILABLE', 'too many passwords were tried; wait a few minutes'],
   busy: ['LINK_UNAVAILABLE', 'the sender has too many guests; try again later'],
