@@ -7,7 +7,8 @@ import { contentOf, linksIn } from '../read/list.ts'
 import { linkNamed } from '../read/resolve.ts'
 import { changeDirectoryLinks, putDirectory } from '../unixfs/change-directory.ts'
 import type { ChangeHamtDeps } from '../unixfs/change-hamt.ts'
-import { type PackedLink, packed } from '../unixfs/dag-pb.ts'
+import { hasExactNames, type PackedLink, packed } from '../unixfs/dag-pb.ts'
+import { decodedAs } from '../unixfs/links.ts'
 import { attributeBytesOf, partOf, unixfsOf } from '../unixfs/unixfs.ts'
 
 /** The names from the root to an entry; never empty. */
@@ -37,6 +38,8 @@ const rebuiltEntriesMax = 500_000
 /** Every method throws DAG_INVALID and what the reader throws. After an error, the edit must be discarded. */
 export class TreeEdit {
   readonly #deps: ChangeHamtDeps
+  /** Reads the blocks that are written again with their other links. */
+  readonly #rewriting: ChangeHamtDeps
   readonly #root: OpenDirectory
 
   /** Throws NOT_DIRECTORY. */
@@ -44,6 +47,7 @@ export class TreeEdit {
     if (!isDirectoryBlock(root)) throw new FilesError('NOT_DIRECTORY', `${root.cid} is not a directory`)
 
     this.#deps = deps
+    this.#rewriting = { ...deps, reader: { get: async (cid) => requireExactNames(await deps.reader.get(cid)) } }
     this.#root = { original: { block: root, tsize: entryOf(root).tsize }, changes: new Map() }
   }
 
@@ -156,7 +160,7 @@ export class TreeEdit {
       links.set(name, stored && packed({ name, cid: stored.cid, tsize: stored.tsize }))
     }
 
-    const changed = original && (await changeDirectoryLinks(this.#deps, original.block.cid, links))
+    const changed = original && (await changeDirectoryLinks(this.#rewriting, original.block.cid, links))
     return changed ?? (await this.#rebuild(original?.block, links))
   }
 
@@ -167,7 +171,7 @@ export class TreeEdit {
 
     const names = new Set(changes.keys())
     let count = 0
-    for await (const link of linksIn(this.#deps.reader, original)) {
+    for await (const link of linksIn(this.#rewriting.reader, original)) {
       count++
       if (count > rebuiltEntriesMax)
         throw new FilesError('DAG_TOO_LARGE', `${original.cid} has an unusual fan-out, and too many entries to convert`)
@@ -187,6 +191,12 @@ export function entryOf(block: Block): Required<StoredEntry> {
 
   const { cid, tsize } = partOf(block, 0, 'links' in node ? node.links : [])
   return { cid, tsize, isDirectory: contentOf(node).type === 'directory' }
+}
+
+function requireExactNames(block: Block): Block {
+  if (block.cid.code !== codecs.dagPb || decodedAs(block, hasExactNames)) return block
+
+  throw new FilesError('NAME_INVALID', `${block.cid} has a name that is not UTF-8, which an edit would change`)
 }
 
 function isDirectoryBlock(block: Block): boolean {

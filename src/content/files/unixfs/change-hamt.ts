@@ -3,6 +3,7 @@
 // full rebuild, but only the blocks on the paths to the changed names are read and written: one change among 100,000
 // names costs two or three blocks.
 import type { CID } from 'multiformats/cid'
+import type { Block } from '../../../core/block.ts'
 import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import { type Link, type PackedLink, packed, unpacked } from './dag-pb.ts'
 import { type Hashed, hashOf, levelBlock, levelBlocks, slotDigits, slotIn } from './hamt.ts'
@@ -52,13 +53,29 @@ export async function changeHamt(
   if (!links) return undefined
 
   const hashed = Array.from(changes, ([name, link]) => ({ hash: hashOf(deps.profile, name), name, link }))
-  const context = { ...deps, grownBytes: 0 }
+  const context = { ...readingOwnWrites(deps), grownBytes: 0 }
   const newLinks = await changeLevel(context, links, hashed, 0)
 
   // The directory was large enough for a HAMT before, so it has to be measured only if it may have shrunk.
-  const staysSharded = context.grownBytes >= 0 || (await isLarge(deps, newLinks))
+  const staysSharded = context.grownBytes >= 0 || (await isLarge(context, newLinks))
   if (!staysSharded) return undefined
   return await putLevel(deps, newLinks, attributes)
+}
+
+/** `isLarge` reads the levels that were just written, which a store does not show before they are flushed. */
+function readingOwnWrites({ profile, reader, writer }: ChangeHamtDeps): ChangeHamtDeps {
+  const written = new Map<string, Block>()
+
+  return {
+    profile,
+    reader: { get: async (cid) => written.get(cid.toString()) ?? (await reader.get(cid)) },
+    writer: {
+      put: (block) => {
+        written.set(block.cid.toString(), block)
+        return writer.put(block)
+      },
+    },
+  }
 }
 
 async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[], attributes?: Uint8Array): Promise<Part> {

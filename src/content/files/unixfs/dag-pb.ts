@@ -72,6 +72,17 @@ export function decodePbLinks(bytes: Uint8Array, skipRaw: boolean): CID[] {
   return cids
 }
 
+/** False if a link's name is not valid UTF-8, so that decoding the node and encoding it again would change the name. */
+export function hasExactNames(bytes: Uint8Array): boolean {
+  const cursor = new Cursor(bytes)
+  let isExact = true
+  readNode(cursor, (_cidAt, _cidEnd, nameAt, nameEnd) => {
+    const name = cursor.text(nameAt, nameEnd)
+    if (name.includes('\ufffd')) isExact &&= Buffer.from(name).equals(cursor.piece(nameAt, nameEnd))
+  })
+  return isExact
+}
+
 /** Receives the positions of a link's CID and name. */
 type OnLink = (cidAt: number, cidEnd: number, nameAt: number, nameEnd: number, tsize: number) => void
 
