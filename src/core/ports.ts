@@ -451,8 +451,11 @@ export interface DagOptions extends Using {
 export interface Shortcuts extends Disposable {
   /** True if the fetch has left something out. */
   readonly wereTaken: boolean
-  /** True if the block and all below it can be left out. Otherwise the fetch must get and lease them. */
-  skips(cid: CID): boolean
+  /**
+   * True if the block and all below it can be left out. Otherwise the fetch must get and lease them. `depth` is its
+   * distance from the root.
+   */
+  skips(cid: CID, depth?: number): boolean
   /** Call once the fetch has succeeded and its blocks are durable. */
   done(roots: readonly CID[]): void
 }

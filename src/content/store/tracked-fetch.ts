@@ -23,6 +23,39 @@ export interface Reliance {
 /** One fetch remembers at most this many nodes and as many leaves, so that it fills at most half of the cache. */
 const visitedPerKindMax = limits.blocksRememberedMax / 4
 
+/**
+ * Of the blocks that are added, keeps those nearest to the root. A walk is depth first, so its first blocks would cover
+ * only one corner of a large tree, and the next change elsewhere would have to walk the rest again.
+ */
+class NearestBlocks {
+  /** The last list is never empty. */
+  readonly #keysByDepth: string[][] = []
+  #count = 0
+
+  add(cid: CID, depth: number): void {
+    const byDepth = this.#keysByDepth
+    const isFull = this.#count === visitedPerKindMax
+    if (isFull && depth >= byDepth.length - 1) return
+
+    while (byDepth.length <= depth) byDepth.push([])
+    byDepth[depth]!.push(keyOfNode(cid))
+
+    if (isFull) this.#dropDeepest()
+    else this.#count++
+  }
+
+  /** The keys of the blocks, the deepest first. */
+  keys(): string[] {
+    return this.#keysByDepth.flat().reverse()
+  }
+
+  #dropDeepest(): void {
+    const byDepth = this.#keysByDepth
+    byDepth.at(-1)!.pop()
+    while (byDepth.at(-1)!.length === 0) byDepth.pop()
+  }
+}
+
 /** The blocks that one fetch has visited or skipped. */
 export class TrackedFetch {
   /** True if the fetched content is held for the cluster. */
@@ -30,8 +63,8 @@ export class TrackedFetch {
   readonly skippedDags: Reliance[] = []
   readonly #store: Pick<BlockStore, 'sizeOf'>
   readonly #entries: Lru<string, Entry>
-  readonly #visitedNodes: string[] = []
-  readonly #visitedLeaves: string[] = []
+  readonly #visitedNodes = new NearestBlocks()
+  readonly #visitedLeaves = new NearestBlocks()
   /** The first few blocks are enough to tell whether the DAG is too small to be worth remembering. */
   readonly #firstVisited: CID[] = []
 
@@ -41,11 +74,11 @@ export class TrackedFetch {
     this.isHeld = isHeld
   }
 
-  visit(cid: CID): void {
+  visit(cid: CID, depth: number): void {
     if (this.#firstVisited.length < limits.rememberedFromBlocks) this.#firstVisited.push(cid)
 
-    const keys = cid.code === codecs.raw ? this.#visitedLeaves : this.#visitedNodes
-    if (keys.length < visitedPerKindMax) keys.push(keyOfNode(cid))
+    const visited = cid.code === codecs.raw ? this.#visitedLeaves : this.#visitedNodes
+    visited.add(cid, depth)
   }
 
   /** Call when the fetch of `roots` has completed. */
@@ -65,8 +98,8 @@ export class TrackedFetch {
     }
   }
 
-  #rememberAll(keys: string[], { isLeaf }: { isLeaf: boolean }): void {
-    for (const key of keys.reverse()) {
+  #rememberAll(visited: NearestBlocks, { isLeaf }: { isLeaf: boolean }): void {
+    for (const key of visited.keys()) {
       const wasHeld = this.#entries.peek(key)?.isHeld === true
       this.#entries.set(key, { isHeld: this.isHeld || wasHeld, isLeaf })
     }

@@ -55,7 +55,7 @@ export class WholeDags implements KnownDags {
       get wereTaken() {
         return fetch.skippedDags.length > 0
       },
-      skips: (cid) => this.#skips(fetch, cid),
+      skips: (cid, depth = 0) => this.#skips(fetch, cid, depth),
       done: (roots) => fetch.rememberVisited(roots),
       [Symbol.dispose]: () => {
         this.#openFetches.delete(fetch)
@@ -72,10 +72,10 @@ export class WholeDags implements KnownDags {
     return { [Symbol.dispose]: () => void this.#openFetches.delete(fetch) }
   }
 
-  #skips(fetch: TrackedFetch, cid: CID): boolean {
+  #skips(fetch: TrackedFetch, cid: CID, depth: number): boolean {
     const { isHeld } = fetch
     if (!this.has(cid, { isHeld })) {
-      fetch.visit(cid)
+      fetch.visit(cid, depth)
       return false
     }
 

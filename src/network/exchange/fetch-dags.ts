@@ -91,7 +91,7 @@ class FetchWalk {
   /** `shortcuts` remembers DAGs that are complete. A root that is a single raw block is not worth looking up there. */
   isKnownComplete(cid: CID): boolean {
     if (this.#rawRoots.has(cid)) return false
-    return this.#options.shortcuts?.skips(cid) ?? false
+    return this.#options.shortcuts?.skips(cid, this.frontier.depth) ?? false
   }
 
   /** Decides what a block needs. If it is stored and is to be kept, also protects it from garbage collection. */

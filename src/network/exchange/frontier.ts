@@ -8,16 +8,17 @@ import { ExchangeError } from './errors.ts'
 
 export class Frontier {
   readonly #linksOf: LinksOf
-  readonly #seen = new Set<string>()
+  /** The depth at which each inner node was first found. */
+  readonly #depths = new Map<string, number>()
   /**
    * The remaining links of each expanded node, the latest node last. Each list is reversed, so `pop` gives the next.
    */
-  readonly #levels: CID[][]
+  readonly #levels: { links: CID[]; depth: number }[]
   #linkCount: number
 
   constructor(roots: readonly CID[], { linksOf }: { linksOf: LinksOf }) {
     this.#linksOf = linksOf
-    this.#levels = [roots.toReversed()]
+    this.#levels = [{ links: roots.toReversed(), depth: 0 }]
     this.#linkCount = roots.length
   }
 
@@ -25,14 +26,20 @@ export class Frontier {
   expand(node: Block): void {
     const links = this.#linksOf(node)
     this.#linkCount += links.length
-    this.#levels.push(links.reverse())
+    const depth = (this.#depths.get(node.cid.toString()) ?? 0) + 1
+    this.#levels.push({ links: links.reverse(), depth })
+  }
+
+  /** The number of links from a root to the block that `next` has just returned. */
+  get depth(): number {
+    return this.#levels.at(-1)?.depth ?? 0
   }
 
   /** The next link, or undefined until another node is expanded. Throws PEER_BROKEN if the frontier grows too large. */
   next(): CID | undefined {
     for (;;) {
-      while (this.#levels.at(-1)?.length === 0) this.#levels.pop()
-      const cid = this.#levels.at(-1)?.pop()
+      while (this.#levels.at(-1)?.links.length === 0) this.#levels.pop()
+      const cid = this.#levels.at(-1)?.links.pop()
       if (!cid) return undefined
       this.#linkCount--
       if (cid.code === codecs.raw) return cid
@@ -45,8 +52,8 @@ export class Frontier {
         )
 
       const name = cid.toString()
-      if (this.#seen.has(name)) continue
-      this.#seen.add(name)
+      if (this.#depths.has(name)) continue
+      this.#depths.set(name, this.depth)
       return cid
     }
   }

@@ -89,7 +89,7 @@ export class DagSizes {
     return { dagBytes, base: full?.mainLink }
   }
 
-  /** The nodes nearest to the root come last, so that they stay longest. */
+  /** The nodes with the most bytes below them, which are nearest to the root, come last, and so stay longest. */
   #remember(bounds: ReadonlyMap<string, number>, family: Family): void {
     const { leaves = [], nodes = [] } = Object.groupBy(bounds, ([key]) =>
       key.startsWith(rawPrefix) ? 'leaves' : 'nodes',
@@ -97,6 +97,7 @@ export class DagSizes {
     // Leaves and nodes together fill at most half of the cache, so that one DAG does not evict all others.
     const perKindMax = limits.blocksRememberedMax / 4
 
+    nodes.sort(([, one], [, other]) => one - other)
     const kept = [...leaves.slice(-perKindMax), ...nodes.slice(-perKindMax)]
     for (const [key, bytes] of kept) this.#knownBlocks.set(key, { bytes, family })
   }
