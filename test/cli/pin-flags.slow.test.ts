@@ -1,6 +1,7 @@
 // Every command that pins takes the same flags, with a running peer and without one.
 import assert from 'node:assert/strict'
-import { writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { test } from 'node:test'
 import { Program } from '../twins/program.ts'
 
@@ -40,6 +41,37 @@ test('add, import, pin add and dag put pass each flag of a pin on', async () => 
   }
 
   for (const command of commands) assert.match((await run(...command, '--offload')).stderr, /too few other machines/)
+})
+
+test('the dir commands print the changed directory, and pass the flags of a pin on', async () => {
+  await using program = await Program.open()
+  const { run } = await program.start('a')
+  const tree = async (name, ...paths) => {
+    for (const path of paths) {
+      await mkdir(dirname(program.path(`${name}/${path}`)), { recursive: true })
+      await writeFile(program.path(`${name}/${path}`), 'content')
+    }
+    return program.path(name)
+  }
+  let [{ cid }] = await succeeding(run('add', await tree('site', 'a', 'b', 'c'), '--label', 'site'))
+
+  for (const [command, ...args] of [
+    ['put', program.path('site/a'), 'new/put'],
+    ['link', 'site/b', 'linked'],
+    ['mkdir', 'empty'],
+    ['mv', 'a', 'new/moved'],
+    ['delete', 'b', 'c'],
+  ]) {
+    const [edited] = await succeeding(run('dir', command, 'site', ...args, '--replaces', cid, '--wait', '1'))
+    assert.equal(edited.held, 1)
+    cid = edited.cid
+  }
+
+  const expected = await tree('expected', 'new/put', 'new/moved', 'linked')
+  await mkdir(`${expected}/empty`)
+  assert.equal((await succeeding(run('add', '--only-hash', expected)))[0].cid, cid)
+  assert.equal((await succeeding(run('pin', 'ls'))).length, 1)
+  assert.equal((await run('dir', 'delete', 'site', 'linked', 'missing')).code, 3)
 })
 
 test('without a running peer, a flag has its effect, a note or a refusal', async () => {

@@ -80,6 +80,10 @@ const pinners = {
     peer.dag.put(peer === local ? `${text()}` : chunks(Buffer.from(`"${text()}"`)), options),
   'dag.putAll': ({ peer, local }, options) =>
     peer.dag.putAll(peer === local ? [`${text()}`] : chunks(Buffer.from(`"${text()}"`)), options),
+  'dir.edit': async ({ peer, local }, options) =>
+    peer.dir.edit((await local.addAll([])).cid, [{ put: 'file', content: `${text()}` }], options),
+  'dir.put': async ({ peer, local }, options) =>
+    peer.dir.put((await local.addAll([])).cid, join(tree(), 'file'), 'file', options),
   pinAdd: async ({ peer }, options) => peer.pinAdd((await peer.add(tree(), { pin: false })).cid, options),
   async importCar({ peer }, options) {
     const { cid } = await other.add(text(), { pin: false })
@@ -237,7 +241,18 @@ async function importedKey({ peer, isOpen }, options) {
   return { cid, ...(await peer.ipns.import(randomUUID(), bytes, { sequence: 1, value: `/ipfs/${cid}`, ...options })) }
 }
 
+const changesPut =
+  (options) =>
+  async ({ peer, local }) => {
+    const given = [(await local.addAll([])).cid, tree(), 'tree']
+    assert.notEqual((await peer.dir.put(...given, options)).cid, (await peer.dir.put(...given)).cid)
+  }
+
 const rows = {
+  'dir.put hidden': changesPut({ hidden: true }),
+  'dir.put ignore': changesPut({ ignore: ['file'] }),
+  'dir.put preserveMode': changesPut({ preserveMode: true }),
+  'dir.put preserveMtime': changesPut({ preserveMtime: true }),
   'add hidden': changesCid({ hidden: true }),
   'add ignore': changesCid({ ignore: ['file'] }),
   'add preserveMode': changesCid({ preserveMode: true }),
@@ -364,7 +379,7 @@ const declared = listOperations(libraryOperations).map(({ name, operation }) => 
   name.join('.'),
   Object.keys(operation.options),
 ])
-const covered = declared.filter(([name]) => /^(add|importCar|pin|dag\.|names\.|ipns\.)/.test(name))
+const covered = declared.filter(([name]) => /^(add|importCar|pin|dag\.|dir\.|names\.|ipns\.)/.test(name))
 
 test('every method that pins has all the options of a pin, and a way to be tested', () => {
   const methods = declared.filter(([, options]) => options.includes('pin') || options.includes('replaces'))
@@ -376,7 +391,7 @@ test('every method that pins has all the options of a pin, and a way to be teste
       name,
     )
   }
-  assert.equal(methods.length, 6)
+  assert.equal(methods.length, 8)
 })
 
 for (const [place, local] of Object.entries({ 'a member': member, 'an open peer': open }))
