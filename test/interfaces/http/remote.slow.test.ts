@@ -74,8 +74,10 @@ async function send(path, { secret = key.secret, args, body } = {}) {
 }
 
 const call = ({ path, body }, args, options) => send(`/api/v1/${path}`, { args, body: body && '{}', ...options })
-const argumentsFor = ({ positional, body }, text) =>
-  Object.fromEntries(Object.keys(positional.fields).flatMap((name) => (name === body ? [] : [[name, text]])))
+function argumentsFor({ positional, body }, text) {
+  const fields = Object.entries(positional.fields).filter(([name]) => name !== body)
+  return Object.fromEntries(fields.map(([name, { type }]) => [name, type === 'array' ? [] : text]))
+}
 
 scenario('every operation and option is either offered or refused on purpose', async () => {
   for (const { name, operation } of listOperations(operations)) {
@@ -173,7 +175,9 @@ scenario('a private folder is answered for like one that does not exist', async 
   const pairs = { 'diary/monday': 'dairy/monday', [cid]: absent.cid, alias: 'other' }
   for (const { operation } of remoteRoutes.filter(({ operation }) => operation.positional.fields.ref))
     for (const pair of Object.entries(pairs)) {
-      const [hidden, missing] = await Promise.all(pair.map((ref) => call(operation, { ref }).then(outcomeOf)))
+      const [hidden, missing] = await Promise.all(
+        pair.map((ref) => call(operation, { ...argumentsFor(operation, 'a'), ref }).then(outcomeOf)),
+      )
       assert.deepEqual(hidden, missing, `${operation.path} ${pair}`)
     }
 
@@ -184,6 +188,12 @@ scenario('a private folder is answered for like one that does not exist', async 
 
   const link = (target) => call(operations.dag.put, {}, { body: JSON.stringify([{ '/': target }]) }).then(outcomeOf)
   assert.deepEqual(await link(cid), await link(absent.cid))
+
+  const empty = await peer.add({ directory: [] })
+  const linkInto = (target) => call(operations.dir.edit, { ref: empty.cid, changes: [{ link: 'a', target }] })
+  for (const [hidden, missing] of Object.entries(pairs))
+    assert.deepEqual(outcomeOf(await linkInto(hidden)), outcomeOf(await linkInto(missing)))
+  assert.equal((await send('/api/v1/dir/put', { args: { ref: empty.cid, source: '/files', to: 'a' } })).status, 403)
 
   const listings = [send('/metrics'), call(operations.pinList, {}), call(operations.names.list, {})]
   for (const { text } of await Promise.all(listings)) assert.doesNotMatch(text, /diary|\/files/)

@@ -139,11 +139,12 @@ test('a tree on another member is fetched without what the edit deletes', async 
   assert.equal(await second.blockstore.has(link(deleted)), false)
 })
 
-test('a collection at each step loses nothing, although no pin keeps the original or the target', async (t) => {
+test('a collection at each step loses nothing, although the original and the target lose their pins', async (t) => {
   await using peer = await temporary({ network: 'open' })
-  const { cid } = await peer.addAll(entriesOf(site), { pin: false })
-  const target = await peer.addAll(entriesOf({ 'inner/file': 'target' }), { pin: false })
-  await peer.pinAdd(target.cid)
+  const { cid } = await peer.addAll(entriesOf(site))
+  const target = await peer.addAll(entriesOf({ 'inner/file': 'target' }))
+  // A lease also protects what was stored since the last collection.
+  await peer.gc()
 
   // Collect before each write and flush of the edit, and before its pin.
   const { readable, store } = partsOf(peer).local.rpc.deps
@@ -164,14 +165,14 @@ test('a collection at each step loses nothing, although no pin keeps the origina
   })
   collecting(store.pins, 'add')
 
-  async function* unpinningTarget() {
-    await peer.pinRemove(target.cid)
-    yield 'second'
+  async function* unpinning(pinned) {
+    await peer.pinRemove(pinned)
+    yield `after ${pinned}`
   }
   const edited = await peer.dir.edit(cid, [
-    { put: 'first', content: 'first' },
+    { put: 'first', content: unpinning(cid) },
     { link: 'target', target: target.cid },
-    { put: 'docs/second', content: unpinningTarget() },
+    { put: 'docs/second', content: unpinning(target.cid) },
     { delete: 'docs/a' },
   ])
   t.mock.restoreAll()

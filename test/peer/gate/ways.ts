@@ -38,6 +38,10 @@ export const others = {
     ],
     commands: ['add', 'pin add', 'pin set', 'pin rm', 'pin restore', 'folder share', 'folder open'],
   },
+  'changes a directory for this peer and its cluster': {
+    routes: ['dir/edit', 'dir/put'],
+    commands: ['dir put', 'dir link', 'dir mkdir', 'dir mv', 'dir delete'],
+  },
   'writes to this machine, or names a path in a folder': {
     routes: [
       'folder/recover',
