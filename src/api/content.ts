@@ -35,7 +35,7 @@ export const keeping = {
 }
 
 /** The option that limits the size of fetched content. */
-const bounded = {
+export const bounded = {
   maxSize: optional(quantity('size', 'fail once the blocks have proved larger than this, whatever size they claim')),
 }
 

@@ -1,21 +1,24 @@
 // Operations on structured values that can link to other content. They are stored as DAG-CBOR and sent as DAG-JSON, in
 // which a link is `{ "/": CID }`. The library takes and returns JavaScript values instead (library.ts).
 import { byRef, copiesReport, pinning } from './content.ts'
+import { naming, namingReport } from './names.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { bytes, flag, list, object, optional, type TypeOf, text } from './schema.ts'
 
-const stored = object({ cid: text(), ...copiesReport })
+const stored = object({ cid: text(), ...copiesReport, ...namingReport })
 export type DagStored = TypeOf<typeof stored>
 
 const storedAll = object({
   cid: text('the root that links to all values, and is pinned'),
   cids: list(text(), 'the CID of each value, in their order'),
   ...copiesReport,
+  ...namingReport,
 })
 export type DagStoredAll = TypeOf<typeof storedAll>
 
 const putOptions = {
   ...pinning,
+  ...naming,
   pin: optional(flag('false stores only what is given, without copies, and fetches nothing; default: true')),
 }
 

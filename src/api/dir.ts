@@ -1,9 +1,10 @@
 // Operations that change a directory by its CID. The original stays as it is; the result is a new, pinned directory.
 import { contentOperations, copiesReport, pinning } from './content.ts'
+import { naming, namingReport } from './names.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { list, object, optional, path, type TypeOf, text } from './schema.ts'
 
-const edited = object({ cid: text('the changed directory'), ...copiesReport })
+const edited = object({ cid: text('the changed directory'), ...copiesReport, ...namingReport })
 export type DirEdited = TypeOf<typeof edited>
 
 const change = object(
@@ -39,7 +40,7 @@ export const dirOperations = {
       ref,
       changes: list(change, 'applied in this order'),
     }),
-    options: { ...pinning, profile },
+    options: { ...pinning, ...naming, profile },
     result: edited,
   }),
   put: operation({
@@ -52,7 +53,7 @@ export const dirOperations = {
       to: text('its path in the directory'),
     }),
     body: 'source',
-    options: { ...pinning, profile, hidden, ignore, preserveMode, preserveMtime },
+    options: { ...pinning, ...naming, profile, hidden, ignore, preserveMode, preserveMtime },
     result: edited,
   }),
 }

@@ -1,7 +1,7 @@
 // Operations on names: small values that the cluster replicates, and IPNS names, which everybody in the network can
 // resolve.
 
-import { byRef } from './content.ts'
+import { bounded, byRef, keeping } from './content.ts'
 import { allowPartial } from './listing.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { count, either, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
@@ -21,7 +21,9 @@ const name = object({
     count('how many members stood in for owners to make the quorum; it may then not overlap an earlier or later one'),
   ),
   stale: optional(flag('fewer than a quorum of owners replied, so a newer value may exist')),
-  note: optional(text('after a write: a warning that no pin is known to keep the content that the value refers to')),
+  note: optional(
+    text('after a write: a warning that no pin is known to keep the content, or that a pin is not as requested yet'),
+  ),
   olderMembers: optional(
     list(
       text(),
@@ -68,6 +70,15 @@ const writeOptions = {
   ifVersion: optional(text('write only if this is the current version; `none` requires that the name has no value')),
 }
 
+/** The options of an operation that can set a name to its result. */
+export const naming = {
+  name: optional(text('set this name to the result, and keep it pinned only while the name points to it')),
+  ifVersion: optional(
+    text('with `name`: fail, and pin nothing, unless the name has this version or, for `none`, no value'),
+  ),
+}
+export const namingReport = { version: optional(text('with `name`: its new version')) }
+
 const allowStale = { r: optional(word(['one'], 'accept what the reachable members have, also under a strict policy')) }
 const policyFields = { prefix: text('name prefix; empty for all names'), policy: word(['strict', 'available']) }
 const policy = object(policyFields)
@@ -88,7 +99,14 @@ export const nameOperations = {
     summary: 'Set a name to a CID or text',
     allows: 'write',
     positional: positional<[name: string, value: string]>({ ...byName.fields, value: text('a CID or text') }),
-    options: { ...writeOptions, merge: optional(flag('replace all conflicting values')) },
+    options: {
+      ...writeOptions,
+      merge: optional(flag('replace all conflicting values')),
+      pin: optional(flag('keep the content of the CID for as long as the name points to it; implies `strict`')),
+      copies: keeping.copies,
+      wait: keeping.wait,
+      ...bounded,
+    },
     result: name,
   }),
   remove: operation({

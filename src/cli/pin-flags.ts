@@ -1,6 +1,7 @@
 // The flags that every command takes if it pins content: `add`, `import`, `pin add` and `dag put`.
 
 import type { PinningOptions } from '../api/content.ts'
+import type { DagPutOptions } from '../api/dag.ts'
 import type { Output } from './output.ts'
 import { keepFlags, keepOptions, maxSizeFlag, maxSizeOf, offloadFlag, replacesFlag, replacesOf } from './pin-text.ts'
 
@@ -11,6 +12,15 @@ export const pinFlags: [flag: string, explain: string][] = [
   replacesFlag,
   maxSizeFlag,
 ]
+
+export const namingFlags: [flag: string, explain: string][] = [
+  ['--name <name>', 'set this name to the result, and keep it pinned only while the name points to it'],
+  ['--if-version <version>', "with --name: only if this is the name's current version ('none': no value)"],
+]
+
+export function namingOptionsOf(flags: Record<string, unknown>): Pick<DagPutOptions, 'name' | 'ifVersion'> {
+  return { name: flags.name as string | undefined, ifVersion: flags.ifVersion as string | undefined }
+}
 
 export const publicFlag: [flag: string, explain: string] = [
   '--public',

@@ -69,6 +69,8 @@ export interface RootEdit {
   metadataOnly?: boolean | undefined
   /** For a pin: its new label. Without one it keeps the label that it has. */
   label?: string | undefined
+  /** For a pin that only names keep: the edit leaves a pin alone that was made in any other way. */
+  isForNames?: boolean | undefined
 }
 
 /** An atomic change of roots and table rows: all of it becomes durable, or none. */

@@ -2,7 +2,7 @@
 // are stored as DAG-CBOR.
 import type { DagStoredAll } from '../../api/dag.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
-import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
+import { namingFlags, namingOptionsOf, pinFlags, pinOptionsOf } from '../pin-flags.ts'
 import { sourceAt } from '../source.ts'
 
 export const registerDag: Register = (parent) => {
@@ -15,6 +15,7 @@ export const registerDag: Register = (parent) => {
     flags: [
       ['--lines', 'store one value for each line, all under one pin; print the root, and then the CID of each value'],
       ...pinFlags,
+      ...namingFlags,
       ['--no-pin', 'store only the input, without copies, and fetch nothing; gc deletes it'],
     ],
     examples: [
@@ -23,7 +24,11 @@ export const registerDag: Register = (parent) => {
       `echo '{"title": "Beach", "photo": {"/": "bafy…"}}' | potluck dag put`,
     ],
     action: onPeer(async ({ peer, output, signal }, [file = '-'], flags) => {
-      const options = { ...pinOptionsOf(flags, output), ...(flags.pin === false && { pin: false }) }
+      const options = {
+        ...pinOptionsOf(flags, output),
+        ...namingOptionsOf(flags),
+        ...(flags.pin === false && { pin: false }),
+      }
 
       const source = await sourceAt(file)
       const method = flags.lines ? 'putAll' : 'put'

@@ -3,10 +3,11 @@ import { resolve } from 'node:path'
 import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '../../api/dir.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
 import { type Action, type CommandDoc, define, type OnPeer, onPeer, type Register } from '../define.ts'
-import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
+import { namingFlags, namingOptionsOf, pinFlags, pinOptionsOf } from '../pin-flags.ts'
 
 const flags: NonNullable<CommandDoc['flags']> = [
   ...pinFlags,
+  ...namingFlags,
   ['--profile <name>', 'unixfs-v1-2025 or unixfs-v0-2015; default: that of the CID version of REF'],
 ]
 
@@ -83,7 +84,7 @@ function editing(changesOf: (args: string[]) => RequestedChange[]): Action {
 
 function optionsOf({ output, signal }: OnPeer, given: Record<string, unknown>): DirEditOptions {
   const profile = given.profile as string | undefined
-  return { ...pinOptionsOf(given, output), profile, signal, onProgress: output.progress }
+  return { ...pinOptionsOf(given, output), ...namingOptionsOf(given), profile, signal, onProgress: output.progress }
 }
 
 async function print({ output }: OnPeer, edited: DirEdited): Promise<void> {

@@ -11,6 +11,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
+import { keepOptions, maxSizeFlag, maxSizeOf } from '../pin-text.ts'
 import { countFlag, durationFlag } from '../typed-flags.ts'
 
 interface Flags {
@@ -138,9 +139,19 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
     name: 'set',
     args: '<name> [value]',
     summary: "set a name to a CID or any text up to 64 KiB; '-' is stdin",
-    flags: [...writeFlags, ['--merge <value>', 'resolve a conflict by replacing all its values with this one']],
+    flags: [
+      ...writeFlags,
+      ['--merge <value>', 'resolve a conflict by replacing all its values with this one'],
+      ['--pin', 'keep the content while the name points to it, and release the previous content; implies --strict'],
+      [
+        '--copies <n>',
+        "with --pin: number of replicas (default: the 'copies' setting, or more if the previous had more)",
+      ],
+      ['--wait <n>', 'with --pin: set the name only once this many members have all of the content on disk'],
+      maxSizeFlag,
+    ],
     examples: [
-      'potluck name set team/handbook bafy…',
+      'potluck name set team/handbook bafy… --pin',
       'potluck name set config/motd - < motd.txt',
       'potluck name set team/handbook bafy… --strict',
       'potluck name set team/handbook --merge bafy…',
@@ -156,10 +167,12 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
           `give a value: ${commands.nameSet('NAME', 'VALUE')}, or NAME --merge VALUE`,
         )
       const value = await givenValue(merge ?? text!)
+      const { copies, wait } = keepOptions(flags)
+      const pinOptions = { pin: flags.pin as true | undefined, copies, wait, ...maxSizeOf(flags) }
 
       await using peer = await context.runningPeer()
-      const options = { ...writeOptionsOf(flags), merge: hasMerge, signal }
-      const info = await peer.names.set(given, value, options)
+      const options = { ...writeOptionsOf(flags), merge: hasMerge, signal, onProgress: output.progress }
+      const info = await peer.names.set(given, value, { ...options, ...pinOptions })
 
       await output.result(info, line(info))
       warn(output, info)

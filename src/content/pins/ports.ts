@@ -108,9 +108,9 @@ export interface Roots {
   /**
    * Durable when it resolves; the blocks must be held by a lease until then. `change` is part of the same transaction.
    */
-  add(cid: CID, change?: RootsChange & Pick<RootEdit, 'label'>): Promise<void>
+  add(cid: CID, change?: RootsChange & Pick<RootEdit, 'label' | 'isForNames'>): Promise<void>
   /** Returns false if `cid` was not a root. Durable when it resolves. */
-  remove(cid: CID, change: RootsChange): Promise<boolean>
+  remove(cid: CID, change: RootsChange & Pick<RootEdit, 'isForNames'>): Promise<boolean>
 }
 
 /** A block as a manifest lists it. */

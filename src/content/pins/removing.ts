@@ -9,12 +9,14 @@ import { loggedUnlessAborted } from '../../base/failures.ts'
 import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { requireRight } from '../../core/rights.ts'
 import { PinsError } from './errors.ts'
+import { isOfAnyName } from './name-tags.ts'
 import type { Parts } from './parts.ts'
 import {
   cidsOf,
   cidVersionOf,
   copiesOf,
   encodePin,
+  hasRequest,
   isTrash,
   isWanted,
   type Pin,
@@ -32,7 +34,7 @@ import {
   withRemoval,
 } from './removal-rules.ts'
 import { restored, trashOf } from './trash.ts'
-import type { UnpinOptions } from './types.ts'
+import type { PinRequests, UnpinOptions } from './types.ts'
 
 /** Returns false if there was nothing to remove. See `Pins.unpin`. */
 export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promise<boolean> {
@@ -103,17 +105,16 @@ async function requireUnpublished({ records }: Parts, cid: CID, options: Abortab
 }
 
 /** See `Pins.requestsOf`. */
-export async function requestsOf(
-  deps: Parts,
-  cid: CID,
-  options: Abortable,
-): Promise<{ ids: string[]; copies: number; label?: string | undefined }> {
-  const { pin } = await recordOf(deps, cid, options)
+export async function requestsOf(deps: Parts, cid: CID, options: Abortable): Promise<PinRequests> {
+  const { record, pin } = await recordOf(deps, cid, options)
   const currentPin = withOwnRequests(pin, deps.holdings.ownPin(pinKey(cid)))
+  const isStale = record.stale === true
+  const hasEndedRequests = Boolean(currentPin?.ended.length)
+  if (!currentPin || !isWanted(currentPin)) return { ids: [], copies: 0, hasEndedRequests, isPartial: isStale }
 
-  return currentPin && isWanted(currentPin)
-    ? { ids: activeIds(currentPin), copies: copiesOf(currentPin), label: currentPin.label?.name }
-    : { ids: [], copies: 0 }
+  const ids = activeIds(currentPin)
+  const isPartial = isStale || ids.some((id) => isOfAnyName(id) && !hasRequest(pin, id))
+  return { ids, copies: copiesOf(currentPin), label: currentPin.label?.name, hasEndedRequests, isPartial }
 }
 
 /** See `Pins.restore`. */

@@ -12,6 +12,7 @@ import { Inconclusive } from '../../core/inconclusive.ts'
 import type { Context } from './context.ts'
 import type { Replica } from './holder/copy-index.ts'
 import { pinLimits } from './limits.ts'
+import { isOfAnyName } from './name-tags.ts'
 import {
   cidVersionOf,
   endOf,
@@ -178,7 +179,10 @@ async function isStillTrash(
 function withSuccessors(pin: Pin, isSelected: RequestFilter, nowMs: number, expiresMs: number | undefined): Pin {
   const successors = pin.pinRequests.filter(isSelected).map((pinRequest): PinRequest => {
     const { stem, turns } = turnsOf(pinRequest.id)
-    return { ...pinRequest, id: `${stem}.${turns + 1}`, expiresMs }
+    // What a user restores is that user's pin, which the name that made the request must not end again.
+    const losesTag = isRemoved(pinRequest) && isOfAnyName(stem)
+    const nextStem = losesTag ? stem.slice(stem.indexOf('~') + 1) : stem
+    return { ...pinRequest, id: `${nextStem}.${turns + 1}`, expiresMs }
   })
 
   const rest = withoutRequests(pin, isSelected, nowMs)

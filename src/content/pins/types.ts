@@ -38,7 +38,7 @@ export interface PinOptions extends Abortable {
   replaced?: CID | undefined
   /** The pin's display name. */
   label?: string | undefined
-  /** Names this pin request, so that it can be ended alone: at most 16 letters and digits. */
+  /** Names this pin request, so that it can be ended alone: at most 16 characters, none of them `~`, `.` or `:`. */
   tag?: string | undefined
   /** Build new groups even if those in the pin's record seem usable. */
   regroups?: boolean | undefined
@@ -58,6 +58,17 @@ export interface UnpinOptions extends Abortable {
   expected?: readonly string[] | undefined
   /** Called if other requests remain, with the CID that they were made for. */
   onStillPinned?: ((cid: string) => void) | undefined
+}
+
+export interface PinRequests {
+  /** The requests that keep the content pinned. */
+  ids: string[]
+  /** The most copies that one of them asks for. */
+  copies: number
+  label?: string | undefined
+  hasEndedRequests: boolean
+  /** Too few owners of the record answered, or they lack a request that a name has made here. */
+  isPartial: boolean
 }
 
 export interface WaitOptions extends Abortable, Reporting {

@@ -14,6 +14,18 @@ export function targetOf(value: string): CID | undefined {
   }
 }
 
+/** The content at which a name points by any of its values, each once. */
+export function targetsOf({
+  value,
+  conflicts,
+}: {
+  value: string | null
+  conflicts: readonly (string | null)[]
+}): CID[] {
+  const targets = [value, ...conflicts].flatMap((text) => (text === null ? [] : (targetOf(text) ?? [])))
+  return [...new Map(targets.map((target) => [target.toString(), target])).values()]
+}
+
 /** The last 30 bits of a CID's hash. Other content may have the same fingerprint. */
 export function fingerprintOf({ multihash }: CID): number {
   return multihash.bytes.subarray(-4).reduce((sum, byte) => (sum * 256 + byte) % 2 ** 30, 0)

@@ -13,16 +13,23 @@ import { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { acceptPartial, Inconclusive, itemsOf, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
 import { type ChangeSource, Changes } from './changes.ts'
-import { keyFault } from './encoding.ts'
+import { keyFault, parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
 import { infoOf, infoOfListed, infoOfWritten, textOf, timeOf } from './name-info.ts'
 import { keyOf, quoted } from './name-keys.ts'
 import { fingerprintOf, namePrefix, targetOf } from './name-targets.ts'
 import { needsSeveral } from './plan.ts'
 import type { Records } from './records.ts'
+import { mismatchAt } from './results.ts'
 import type { Found, GetOptions, Level, PutOptions, RemoveOptions, StaleOptions } from './types.ts'
+import { sameVersion } from './version.ts'
 
-export interface SetOptions extends PutOptions {
+interface WriteOptions extends Omit<PutOptions, 'onReplacing'> {
+  /** Called with the values that the write is about to replace, perhaps several times. */
+  onReplacing?: ((values: string[]) => void) | undefined
+}
+
+export interface SetOptions extends WriteOptions {
   /** Write only if there is a conflict, in place of all its values. */
   merge?: boolean
 }
@@ -47,8 +54,36 @@ export class Names {
     return infoOf(requireConclusive(await this.#records.get(keyOf(name), options)))
   }
 
+  /**
+   * A strict read that accepts no stale value. Throws KEY_INVALID, QUORUM_UNAVAILABLE, MEMBERS_OUTDATED and, if the name
+   * does not have the version `ifVersion`, VERSION_MISMATCH.
+   */
+  async current(
+    name: string,
+    { ifVersion, ...options }: Pick<GetOptions, 'isFencing' | 'signal'> & { ifVersion?: string | undefined },
+  ): Promise<NameInfo> {
+    const expected = ifVersion === undefined ? undefined : parseVersion(ifVersion)
+    const found = requireConclusive(await this.#records.get(keyOf(name), { ...options, strict: true }))
+
+    if (found.older)
+      throw new RecordsError('MEMBERS_OUTDATED', `a name can keep content once ${found.older.join(', ')} are upgraded`)
+    if (found.stale) {
+      const why = found.refusal ?? 'too few members answered'
+      throw new RecordsError('QUORUM_UNAVAILABLE', `${quoted(name)} cannot be read strictly: ${why}`, {
+        retryable: true,
+      })
+    }
+
+    if (expected) {
+      const isMatch = ifVersion === 'none' ? !found.winner : sameVersion(parseVersion(found.context), expected)
+      if (!isMatch) throw mismatchAt(found.key, found.context)
+    }
+    return infoOf(found)
+  }
+
   /** Throws KEY_INVALID, NO_CONFLICT and what `Records.put` throws. */
-  async set(name: string, value: string, { merge = false, ...options }: SetOptions = {}): Promise<NameInfo> {
+  async set(name: string, value: string, { merge = false, ...given }: SetOptions = {}): Promise<NameInfo> {
+    const options = forRecords(given)
     const key = keyOf(name)
     const bytes = Buffer.from(value)
     // A conflict of names is shown and loses nothing, so a write without a level saves the round trip of a read.
@@ -61,13 +96,16 @@ export class Names {
         `${quoted(name)} has no conflict to merge; set it without ${option('merge')}`,
       )
 
+    options.onReplacing?.(siblings.flatMap((sibling) => sibling.value ?? []))
+
     // That read may have had fewer answers than a quorum. Without a context, the write reads at its own level.
     const replacing = needsSeveral(options.w) ? options : { ...options, context }
     return infoOfWritten(await this.#records.put(key, bytes, replacing))
   }
 
   /** Throws KEY_INVALID, NAME_NOT_FOUND and what `Records.remove` throws. */
-  async remove(name: string, options: RemoveOptions = {}): Promise<NameInfo> {
+  async remove(name: string, given: WriteOptions = {}): Promise<NameInfo> {
+    const options = forRecords(given)
     const reading = readBefore(options)
     const present = requireConclusive(await this.#records.get(keyOf(name), reading))
 
@@ -127,13 +165,14 @@ export class Names {
   }
 
   /**
-   * A name that points at this content, or into it, by any of its values. Throws QUORUM_UNAVAILABLE if it finds none,
+   * A name that points at this content, or into it, by any of its values, other than `except`. Throws QUORUM_UNAVAILABLE if it finds none,
    * but too few members answered to be sure.
    */
-  async pointingAt(cid: CID, { signal }: Abortable): Promise<string | undefined> {
+  async pointingAt(cid: CID, { except, signal }: Abortable & { except?: string }): Promise<string | undefined> {
     const root = cid.toV1()
-    const isPointing = ({ siblings }: Found): boolean =>
-      siblings.some(({ value }) => value && targetOf(textOf(value))?.equals(root))
+    const exceptedKey = except && keyOf(except)
+    const isPointing = ({ key, siblings }: Found): boolean =>
+      key !== exceptedKey && siblings.some(({ value }) => value && targetOf(textOf(value))?.equals(root))
     const reading = { r: 'one', signal } as const
     let listingError: Error | undefined
 
@@ -215,6 +254,10 @@ export function isName(name: string): boolean {
 /** Throws KEY_INVALID, with the reason, unless the name is valid. */
 export function requireName(name: string): void {
   keyOf(name)
+}
+
+function forRecords({ onReplacing, ...options }: WriteOptions): PutOptions {
+  return { ...options, onReplacing: onReplacing && ((values) => onReplacing(values.map(textOf))) }
 }
 
 /** A read that precedes a write is as strict as the write. */

@@ -64,7 +64,7 @@ import type {
   StaleOptions,
   Votes,
 } from './types.ts'
-import { type Version, versionOf, type Write } from './version.ts'
+import { type SiblingSet, type Version, versionOf, type Write } from './version.ts'
 import type { WatchReporter } from './watch-reports.ts'
 import type { Gap } from './watchers.ts'
 import { withdraw } from './withdrawal.ts'
@@ -191,7 +191,7 @@ export class Records implements AsyncDisposable {
     const asked: Asked = { level, isStrict: ownersOnly, signal }
     if (amongVoters) asked.among = 'voters'
     const plainly = () => coordinator.read(key, asked)
-    const strictly = () => strict.read(key, { level, isStrict: true, signal })
+    const strictly = () => strict.read(key, { level, isStrict: true, signal }, options)
     const hasPolicy = (): boolean => layouts.policyOf(key) !== undefined
 
     // Asking for one answer overrides a strict policy: the read is plain, and its result is marked as stale. Without a
@@ -447,12 +447,16 @@ export class Records implements AsyncDisposable {
     if (needsSeveral(level)) this.formation.require()
 
     const { coordinator, strict } = this.#components
+    const onReplacing = ({ siblings }: SiblingSet): void =>
+      options.onReplacing?.(siblings.flatMap(({ write }) => write.value ?? []))
     const request: WriteRequest = {
       key,
       sign: (seen) => this.#sign(key, value, seen),
       context: context === undefined ? undefined : parseVersion(context),
       expected: ifVersion === undefined ? undefined : parseVersion(ifVersion),
+      isExact: options.isExact,
       mustExist,
+      onReplacing,
       mayReturnChosen: options.mayReturnChosen,
     }
 
@@ -462,6 +466,7 @@ export class Records implements AsyncDisposable {
       if (request.context) return await coordinator.write(await request.sign(request.context), asked)
 
       const present = await coordinator.present(key, asked, options)
+      onReplacing(present.set)
       const written = await coordinator.write(await request.sign(versionOf(present.set)), asked)
 
       // If stand-ins made the quorum of the read, the write may have overlooked a value, wherever it was stored.

@@ -25,8 +25,12 @@ function shown({ value, author, id, atMs }: Write): ShownSibling {
 
 /** The error of a conditional write whose condition does not hold. */
 export function mismatch(key: string, set: SiblingSet): RecordsError {
+  return mismatchAt(key, contextOf(set))
+}
+
+export function mismatchAt(key: string, version: string): RecordsError {
   return new RecordsError(
     'VERSION_MISMATCH',
-    `'${shownKey(key)}' has changed, and its version is now ${contextOf(set)}; read it again before you retry`,
+    `'${shownKey(key)}' has changed, and its version is now ${version}; read it again before you retry`,
   )
 }

@@ -71,6 +71,8 @@ export interface GetOptions extends Abortable {
    * policy.
    */
   strict?: boolean
+  /** With `strict`: a strict write that has ended undecided can no longer take effect once this read has succeeded. */
+  isFencing?: boolean | undefined
   /**
    * A plain read in which only the answers of owners count, not those of stand-ins. If too few owners answer, the
    * result is marked `stale`. Unlike a strict read, it works before any voters are agreed.
@@ -97,6 +99,10 @@ export interface PutOptions extends Abortable {
   trustsReplica?: boolean | undefined
   /** Compare and set: write only if this is the present version (`none`: only if there is no value). Strict. */
   ifVersion?: string
+  /** With it, the version `none` does not match a key that was removed. */
+  isExact?: boolean
+  /** Called with the values that the write is about to replace, once for each attempt. Not called with `context`. */
+  onReplacing?: ((values: Uint8Array[]) => void) | undefined
   /** Tell only the owners. For a plain write that readers must find, but that has no news for a watcher. */
   isQuiet?: boolean | undefined
   /** A strict write throws NAME_NOT_FOUND if the key has no value. */

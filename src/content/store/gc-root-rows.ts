@@ -11,6 +11,8 @@ export interface Pin {
   metadataOnly?: true
   /** If set, the other version of `cid` is pinned too. */
   hasBothVersions?: true
+  /** If set, only names keep this pin, and it ends with the last of them. */
+  isForNames?: true
   /** Wall time, milliseconds since 1970. */
   addedMs: number
 }
@@ -19,8 +21,8 @@ export interface Pin {
 export const firstPinKey = Uint8Array.of(1)
 export const namedRootPrefix = 0
 
-/** What a root keeps. Releases before 0.6.0 read `bothVersions` as `dag`. */
-export const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3 }
+/** What a root keeps. Releases before 0.6.0 read `bothVersions` as `dag`, and those before 0.7.0 `forNames`. */
+export const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3, forNames: 4 }
 
 export function encodePin(cid: CID, kind: number, addedMs: number): Uint8Array {
   return Buffer.concat([varintBytes(kind), varintBytes(addedMs), cid.bytes])
@@ -39,6 +41,7 @@ export function parsePin(value: Uint8Array): Pin {
 
   const pin: Pin = { cid, recursive: kind !== kinds.block, addedMs }
   if (kind === kinds.bothVersions) pin.hasBothVersions = true
+  if (kind === kinds.forNames) pin.isForNames = true
   if (kind === kinds.metadata) pin.metadataOnly = true
   return pin
 }

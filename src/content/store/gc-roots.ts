@@ -170,8 +170,11 @@ export class GcRoots extends NamedRoots {
 
   /** Within a transaction: sets or removes one root. */
   #apply(edit: RootEdit, { keepsOtherVersion }: Pick<RootsChange, 'keepsOtherVersion'>): void {
-    const { name, root, metadataOnly, label } = edit
+    const { name, root, metadataOnly, label, isForNames } = edit
     const { pins } = this.#catalog
+
+    const existing = isForNames && !isNamedRoot(name) ? this.get(name) : undefined
+    if (existing?.recursive && !existing.isForNames) return
 
     // A label ends with its pin.
     const changesLabel = root === undefined || label !== undefined
@@ -184,8 +187,10 @@ export class GcRoots extends NamedRoots {
 
     // With `keepsOtherVersion`, pinning a CIDv1 whose CIDv0 is pinned (or the reverse) leaves both versions pinned.
     const hasBothVersions = keepsOtherVersion && this.#hasOtherVersion(name)
-    const wholeKind = hasBothVersions ? kinds.bothVersions : kinds.dag
-    const kind = metadataOnly ? kinds.metadata : wholeKind
+    let kind = hasBothVersions ? kinds.bothVersions : kinds.dag
+    if (metadataOnly) kind = kinds.metadata
+    if (isForNames) kind = kinds.forNames
+
     void pins.put(keyOf(name), encodePin(root, kind, this.#clock.nowMs()))
   }
 

@@ -24,11 +24,11 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'list' | 'change
     *list() {
       for (const { cid } of pins.list()) yield cid
     },
-    add: (cid, { edits, label, ...change } = { edits: [], reason: superseded }) =>
-      pins.change({ ...change, edits: [{ name: cid, root: cid, label }, ...edits] }),
-    async remove(cid, { edits, ...change }) {
+    add: (cid, { edits, label, isForNames, ...change } = { edits: [], reason: superseded }) =>
+      pins.change({ ...change, edits: [{ name: cid, root: cid, label, isForNames }, ...edits] }),
+    async remove(cid, { edits, isForNames, ...change }) {
       const wasKept = pins.get(cid) !== undefined
-      await pins.change({ ...change, edits: [{ name: cid, root: undefined }, ...edits] })
+      await pins.change({ ...change, edits: [{ name: cid, root: undefined, isForNames }, ...edits] })
       return wasKept
     },
   }

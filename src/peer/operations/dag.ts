@@ -14,15 +14,9 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import { contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
 import { unpinnedNote, withNote } from './pin-notes.ts'
-import {
-  copiesAdded,
-  type PinningDeps,
-  pinContent,
-  requireNoPinOptions,
-  requireValidPinRequest,
-  waitForCopies,
-} from './pins.ts'
+import { type PinningDeps, requireNoPinOptions, requireValidPinRequest } from './pins.ts'
 import type { KeyOptions, Reading } from './reading.ts'
+import { type NamedPins, requireValidNaming } from './replace/named-pins.ts'
 import type { PinReplacements } from './replace/replacements.ts'
 import { refuseOnStorage } from './role-guard.ts'
 import { requireWithin, withFetchLimit } from './size-limit.ts'
@@ -34,6 +28,7 @@ interface DagDeps extends Pick<OnlineDeps, 'readable'> {
   needOnline: () => Online
   pinning: () => PinningDeps
   replacements: PinReplacements
+  namedPins: NamedPins
   unpinned: UnpinnedBlocks
 }
 
@@ -123,6 +118,7 @@ export class Dag {
   /** Ends every put. `below` are the other new blocks of the root's DAG, each once. */
   async #store(root: Block, below: Block[], options: StoreOptions): Promise<DagStored> {
     refuseOnStorage(this.#deps.needOnline())
+    requireValidNaming(options)
     const blocks = [...below, root]
     const sizeBytes = blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
     requireWithin(options, sizeBytes)
@@ -147,20 +143,18 @@ export class Dag {
   }
 
   async #replicate(dag: NewDag, options: DagPutOptions): Promise<DagStored> {
-    const pinning = this.#deps.pinning()
-    requireValidPinRequest(pinning, options)
+    requireValidPinRequest(this.#deps.pinning(), options)
 
-    const pinned = await this.#pin(dag, withFetchLimit(options))
-    const settled = await waitForCopies(pinning, dag.cid, options, { ...options, pinned })
+    const stored = await this.#pin(dag, options)
     if (options.offload) this.#deps.needOnline().collectSoon()
 
-    return { cid: dag.cid.toString(), ...copiesAdded(settled ?? pinned) }
+    return stored
   }
 
   /** Fetches everything else that the blocks link to, and then stores the blocks and pins their root. */
-  async #pin({ cid, blocks, sizeBytes }: NewDag, options: DagPutOptions & KeyOptions): ReturnType<typeof pinContent> {
-    const { readable: store, needOnline, pinning, reading } = this.#deps
-    const { signal, onProgress } = options
+  async #pin({ cid, blocks, sizeBytes }: NewDag, options: DagPutOptions & KeyOptions): Promise<DagStored> {
+    const { readable: store, needOnline, pinning, reading, namedPins } = this.#deps
+    const { signal, onProgress } = withFetchLimit(options)
     const linksOf = reading.linksFor(options)
     const given = new Set(blocks.map((block) => block.cid.toString()))
     const links = blocks.flatMap((block) => linksOf(block)).filter((link) => !given.has(link.toString()))
@@ -178,10 +172,9 @@ export class Dag {
     for (const block of blocks) await writer.put(block, { signal })
 
     // A single block is committed together with its pin.
-    if (!hasLinks && blocks.length === 1)
-      return await pinContent(pinning(), cid, options, { dagBytes: sizeBytes, writer, signal })
+    if (!hasLinks && blocks.length === 1) return await namedPins.pin(cid, options, { dagBytes: sizeBytes, writer })
 
     await writer.flush({ signal })
-    return await pinContent(pinning(), cid, options, { signal })
+    return await namedPins.pin(cid, options)
   }
 }

@@ -15,6 +15,8 @@ export const operationLimits = {
   namesListedMax: 100,
   /** The local pins that the error for an ambiguous label lists. */
   labelMatchesMax: 8,
+  /** How often a write that pins its content is repeated when other writes of the name come first. */
+  namedWriteAttemptsMax: 32,
 } as const
 
 export const operationTimes = {

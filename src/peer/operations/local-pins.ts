@@ -2,6 +2,7 @@
 // collection. Rows in the pins table tell src/content/pins about these changes when this peer next runs as a member.
 
 import type { CID } from 'multiformats/cid'
+import { isOfAnyName } from '../../content/pins/name-tags.ts'
 import { isClusterPin, pinKey, registeredRow, repinnedPrefix, unpinnedPrefix } from '../../content/pins/pin.ts'
 import type { Roots } from '../../content/pins/ports.ts'
 import type { PinOptions } from '../../content/pins/types.ts'
@@ -21,7 +22,7 @@ interface LocalPinsDeps {
 export async function pinLocally(
   pinning: LocalPinsDeps,
   cid: CID,
-  { writer, label }: Pick<PinOptions, 'writer' | 'label'>,
+  { writer, label, tag }: Pick<PinOptions, 'writer' | 'label' | 'tag'>,
 ): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
 
@@ -32,18 +33,19 @@ export async function pinLocally(
   const rows = table.prepare([{ delete: registeredRow }, ...repinned])
 
   // The rows are written in the same transaction as the root. No other root changes, so `edits` is empty.
-  await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, label, keepsOtherVersion: true })
+  const change = { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true }
+  await rootsIn(pinning).add(cid, { ...change, label, isForNames: isOfAnyName(tag) })
 }
 
 /**
  * Removes a root from the local store, and returns whether it was there. If the root was kept for a cluster pin, a row
  * tells src/content/pins that it was unpinned here.
  */
-export function removeLocalRoot(pinning: LocalPinsDeps, cid: CID): Promise<boolean> {
+export function removeLocalRoot(pinning: LocalPinsDeps, cid: CID, { isForNames = false } = {}): Promise<boolean> {
   const table = pinning.store.table(clusterTables.pins)
   const unpinned = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
   const rows = table.prepare(unpinned)
-  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows } as const
+  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows, isForNames } as const
 
   return rootsIn(pinning).remove(cid, change)
 }

@@ -1,5 +1,5 @@
-// Finds out whether a pin keeps the content that a name points to. A name keeps nothing by itself, and protects a pin
-// from removal only if its value begins with that pin's root.
+// Finds out whether a pin keeps the content that a name points to. A name that was set without `pin` keeps nothing by
+// itself, and protects a pin from removal only if its value begins with that pin's root.
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { CheckResult } from '../../api/peer.ts'

@@ -3,14 +3,17 @@
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import type { NameInfo } from '../../api/names.ts'
 import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { RecordsError } from '../../content/records/errors.ts'
-import { parsePolicy, watchNames } from '../../content/records/names.ts'
+import { targetOf } from '../../content/records/name-targets.ts'
+import { parsePolicy, requireName, watchNames } from '../../content/records/names.ts'
 import { isUnanswered } from '../../core/inconclusive.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { parseRef } from '../../core/ref.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { ipnsInfo, type Publication, type PublishOptions } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
@@ -18,14 +21,21 @@ import type { Components } from '../node/assemble.ts'
 import { hasRecords, requireMember, requireRecords } from '../node/membership.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
+import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import type { Operations } from './in-flight.ts'
 import { localPinsLabeled } from './local-labels.ts'
 import { noteOnValue } from './name-keeping.ts'
+import { withNote } from './pin-notes.ts'
+import { whileFetched } from './pin-ref.ts'
+import { requireValidPinRequest } from './pins.ts'
 import { type NameResolvers, publishable } from './refs.ts'
+import type { NamedPins } from './replace/named-pins.ts'
 
 export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   follow: OnlineLifecycle['follow']
   operations: Operations
+  namedPins: NamedPins
+  content: PublicReadingDeps
   publishWithKey(key: string, ref: string, options: PublishOptions): Promise<Publication & { name: PeerId }>
   /** True if the peer runs in the open network. */
   isOpen: () => boolean
@@ -67,7 +77,10 @@ function ipnsMethods({ operations, publishWithKey, needOnline, isOpen }: NamesDe
   }
 }
 
-function clusterNameMethods({ operations, needOnline, follow, clock, log }: NamesDeps): Omit<PeerNames, IpnsMethod> {
+const pinOnlyOptions = ['copies', 'wait', 'maxSize'] as const
+
+function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
+  const { operations, needOnline, namedPins, follow, clock, log } = deps
   const needNames = () => requireRecords(needOnline()).names
 
   return {
@@ -76,13 +89,24 @@ function clusterNameMethods({ operations, needOnline, follow, clock, log }: Name
     set: (name, value, options = {}) =>
       operations.run(options, async (signal) => {
         const { names, records, roots, isAlone } = requireRecords(needOnline())
-        const written = await names.set(name, value, { ...definedOnly(options), signal })
+        if (options.pin) return await setPinned(deps, name, value, { ...definedOnly(options), signal })
+
+        const pinOption = pinOnlyOptions.find((option) => options[option] !== undefined)
+        if (pinOption) throw new NodeError('REQUEST_INVALID', `'${pinOption}' applies only together with 'pin'`)
+
+        const written = await namedPins.around(name, options, (onReplacing) =>
+          names.set(name, value, { ...definedOnly(options), onReplacing, signal }),
+        )
 
         // After the write: from then on, the pin cannot be removed without `force`.
         return { ...written, ...(await noteOnValue({ names, records, roots, isAlone, clock }, value, { signal })) }
       }),
     remove: (name, options = {}) =>
-      operations.run(options, (signal) => needNames().remove(name, { ...definedOnly(options), signal })),
+      operations.run(options, (signal) =>
+        namedPins.around(name, { ...options, waits: true, signal }, (onReplacing) =>
+          needNames().remove(name, { ...definedOnly(options), onReplacing, signal }),
+        ),
+      ),
 
     list: (prefix = '', options = {}) =>
       operations.stream(options, (signal) =>
@@ -112,6 +136,29 @@ function clusterNameMethods({ operations, needOnline, follow, clock, log }: Name
       operations.run(options, (signal) => needNames().policy(prefix, parsePolicy(policy), { signal })),
     policies: (options = {}) => operations.stream(options, () => needNames().policies()),
   }
+}
+
+async function setPinned(
+  { namedPins, content }: NamesDeps,
+  name: string,
+  value: string,
+  options: Parameters<NamedPins['set']>[2],
+): Promise<NameInfo> {
+  requireName(name)
+  requireValidPinRequest(content.state.pinning(), options)
+  if (!targetOf(value))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `only a CID, or a path below one, can be pinned, not '${value.slice(0, 80)}'`,
+    )
+
+  // A path is resolved from its root, so all of that is kept.
+  const rootRef = parseRef(value.trim()).root.toString()
+  const { written, pinned, note } = await whileFetched(content, rootRef, options, (root, signal) =>
+    namedPins.set(name, { root, value }, { ...options, signal }),
+  )
+
+  return withNote(withNote(written, pinned.note), note)
 }
 
 /** The resolvers for the names in a REF. Looking up a name throws NO_MEMBER on a peer that has none. */

@@ -1,4 +1,5 @@
 // `pin add`: fetches the content of a REF, pins it, and waits for the copies that were asked for.
+import type { CID } from 'multiformats/cid'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { LinksOf } from '../../core/ports.ts'
@@ -8,11 +9,33 @@ import type { KeyOptions } from './reading.ts'
 import { withFetchLimit } from './size-limit.ts'
 
 export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinOptions & KeyOptions): Promise<PinInfo> {
+  const { state } = deps
+  const pinning = state.pinning()
+  requireValidPinRequest(pinning, options)
+
+  const request = { ...options, label: options.label ?? defaultLabelOf(ref) }
+  const { cid, info } = await whileFetched(deps, ref, options, async (cid, signal) => ({
+    cid,
+    info: await pinContent(pinning, cid, request, { signal }),
+  }))
+
+  const settled = await waitForCopies(pinning, cid, options, { ...options, pinned: info })
+  if (options.offload) state.collectSoon()
+
+  return settled ?? info
+}
+
+/** Fetches the content of a REF for a pin, and runs `pin` while all its blocks are stored here and leased. */
+export async function whileFetched<T>(
+  deps: PublicReadingDeps,
+  ref: string,
+  options: PinOptions & KeyOptions,
+  pin: (cid: CID, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
   const { ports, state, reading } = deps
   const { store } = ports
   const { loose } = store
   const pinning = state.pinning()
-  requireValidPinRequest(pinning, options)
 
   // Refuse a link into a private folder if it is in a block that a client stored here (`loose`), because fetching the
   // link would reveal its CID to other peers. Links in other blocks are not checked: fetched content may happen to
@@ -20,36 +43,23 @@ export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinO
   const linksOf: LinksOf = (block) =>
     loose.keeps(block.cid.multihash.bytes) ? reading.linksFor(options)(block) : ports.linksOf(block)
 
-  const { cid, info } = await readAsAsked(
-    deps,
-    ref,
-    'pin add',
-    withFetchLimit(options),
-    async (content, resolved, signal) => {
-      const { cid } = await resolvePath(content, resolved, { signal })
-      const pin = () =>
-        pinContent(pinning, cid, { ...options, label: options.label ?? defaultLabelOf(ref) }, { signal })
+  return await readAsAsked(deps, ref, 'pin add', withFetchLimit(options), async (content, resolved, signal) => {
+    const { cid } = await resolvePath(content, resolved, { signal })
 
-      if (resolved.isOutside) {
-        const { fetchAndCopyIn } = await import('../outside/outside.ts')
-        using lease = store.lease(`pin add ${ref}`)
-        await fetchAndCopyIn(content, cid, { store, lease, signal })
-        return { cid, info: await pin() }
-      }
+    if (resolved.isOutside) {
+      const { fetchAndCopyIn } = await import('../outside/outside.ts')
+      using lease = store.lease(`pin add ${ref}`)
+      await fetchAndCopyIn(content, cid, { store, lease, signal })
+      return await pin(cid, signal)
+    }
 
-      const checksLinks = pinning.components !== undefined && loose.keeps(cid.multihash.bytes)
+    const checksLinks = pinning.components !== undefined && loose.keeps(cid.multihash.bytes)
 
-      // The shortcuts let the fetch skip DAGs that are known to be complete. They do not apply to private content,
-      // which is read through another view of the store.
-      using shortcuts = resolved.space ? undefined : pinning.store.whole.shortcuts({ isHeld: false })
-      await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
+    // The shortcuts let the fetch skip DAGs that are known to be complete. They do not apply to private content,
+    // which is read through another view of the store.
+    using shortcuts = resolved.space ? undefined : pinning.store.whole.shortcuts({ isHeld: false })
+    await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
 
-      return { cid, info: await pin() }
-    },
-  )
-
-  const settled = await waitForCopies(pinning, cid, options, { ...options, pinned: info })
-  if (options.offload) state.collectSoon()
-
-  return settled ?? info
+    return await pin(cid, signal)
+  })
 }

@@ -123,7 +123,7 @@ export async function pinContent(
   requireWithin(request, estimate.dagBytes)
 
   if (!pins) {
-    await pinLocally(pinning, cid, { writer: options.writer, label: labelOf(request.label) })
+    await pinLocally(pinning, cid, { writer: options.writer, tag: options.tag, label: labelOf(request.label) })
 
     const members = pinning.components?.members
     if (members?.standing !== 'forgotten') return localInfo(pinning, cid)

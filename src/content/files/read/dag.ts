@@ -74,24 +74,24 @@ export async function measureDag(reader: SizingReader, root: CID, options: Abort
   return size
 }
 
-/** True if `part` is below `root`. The search is breadth-first, so it finds a block near the root at once. */
-export async function containsBlock(reader: BlockReader, root: CID, part: CID, options: Abortable): Promise<boolean> {
-  const seen = new Seen()
+/** How far `isNearRoot` searches, so that its cost does not grow with the DAG. */
+const nearRoot = { nodesMax: 32, linksMax: 1_024 }
+
+/** True if a breadth-first search of the first few nodes finds `part` below `root`. */
+export async function isNearRoot(reader: BlockReader, root: CID, part: CID, options: Abortable): Promise<boolean> {
   const partKey = keyOf(part)
-  let level = [root]
+  const nodes = root.code === codecs.raw ? [] : [root]
+  let linkCount = 0
 
-  while (level.length > 0) {
-    const nextLevel: CID[] = []
-    for (const cid of level) {
-      const links = cid.code === codecs.raw ? [] : linksOf(await reader.get(cid, options))
-      if (links.some((link) => keyOf(link) === partKey)) return true
-      if (seen.isFull) throw tooLarge()
+  for (const cid of nodes) {
+    const links = linksOf(await reader.get(cid, options))
+    if (links.some((link) => keyOf(link) === partKey)) return true
 
-      for (const link of links) {
-        if (link.code !== codecs.raw && seen.add(link)) nextLevel.push(link)
-      }
-    }
-    level = nextLevel
+    linkCount += links.length
+    if (linkCount > nearRoot.linksMax) return false
+
+    const children = links.filter(({ code }) => code !== codecs.raw)
+    nodes.push(...children.slice(0, nearRoot.nodesMax - nodes.length))
   }
   return false
 }

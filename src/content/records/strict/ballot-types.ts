@@ -27,6 +27,8 @@ export interface Operation {
   readonly deadlineMs: number
   /** Every owner must accept the value, which replaces any vote that has lost. */
   readonly isUnanimous: boolean
+  /** The value is accepted under a new ballot even if it is chosen already, which defeats every earlier proposal. */
+  readonly isFencing: boolean
   /** The highest round that this operation has used or has to outrank. */
   round: number
   /** Set once a prepared ballot was rejected by so many voters that its proposal can never be chosen. */

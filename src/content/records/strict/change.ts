@@ -9,7 +9,17 @@ import { recordLimits } from '../limits.ts'
 import { tooManySiblings } from '../replica.ts'
 import { mismatch } from '../results.ts'
 import type { Rules } from '../rules.ts'
-import { isRemoved, joined, knows, matches, type SiblingSet, type Version, versionOf, type Write } from '../version.ts'
+import {
+  isRemoved,
+  joined,
+  knows,
+  matches,
+  type SiblingSet,
+  sameVersion,
+  type Version,
+  versionOf,
+  type Write,
+} from '../version.ts'
 
 export interface WriteRequest {
   key: string
@@ -18,7 +28,10 @@ export interface WriteRequest {
   context: Version | undefined
   /** For compare-and-set, the version that must be current. */
   expected: Version | undefined
+  /** See `PutOptions`. */
+  isExact?: boolean | undefined
   mustExist: boolean
+  onReplacing?: (replaced: SiblingSet) => void
   mayReturnChosen?: boolean | undefined
 }
 
@@ -84,7 +97,7 @@ export class Change {
    * if it is no longer possible to tell whether an earlier proposal took effect.
    */
   async apply(value: SiblingSet, replicated: SiblingSet, lineage: string): Promise<Step> {
-    const { key, sign, context, expected, mustExist } = this.#request
+    const { key, sign, context, expected, isExact, mustExist, onReplacing } = this.#request
 
     // Has an earlier attempt of this write taken effect?
     const completed = this.#proposals.find(({ write }) => knows(value, write.id))
@@ -99,7 +112,10 @@ export class Change {
     // A refused write leaves the value as it is.
     if (mustExist && isRemoved(value))
       return { value, result: new RecordsError('NAME_NOT_FOUND', `'${shownKey(key)}' does not exist`) }
-    if (expected && !matches(value, expected)) return { value, result: mismatch(key, value) }
+
+    const isExpected = !expected || (isExact ? sameVersion(versionOf(value), expected) : matches(value, expected))
+    if (!isExpected) return { value, result: mismatch(key, value) }
+    onReplacing?.(value)
 
     // Under a strict policy, the replicas may hold plain writes that are not part of `value`. Count them as seen, so
     // that this write replaces them too.

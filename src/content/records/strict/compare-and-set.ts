@@ -76,7 +76,7 @@ export class Proposer {
     key: string,
     change: Change | undefined,
     signal: AbortSignal | undefined,
-    { isUnanimous = false } = {},
+    { isUnanimous = false, isFencing = false } = {},
   ): Promise<Chosen> {
     const { layouts, clock } = this.#deps
     const operation: Operation = {
@@ -85,11 +85,12 @@ export class Proposer {
       signal,
       deadlineMs: clock.monotonicMs() + strictTimes.operationMs,
       isUnanimous,
+      isFencing: isFencing || isUnanimous,
       round: 0,
     }
 
     // A read first tries without a ballot, which suffices if a majority already agrees.
-    if (!change && !isUnanimous) {
+    if (!change && !operation.isFencing) {
       const layout = layouts.current!
       const observed = await observe(this.#deps, operation, layout, null)
       if (observed?.isChosen) {
@@ -146,7 +147,8 @@ export class Proposer {
 
     // Skip the accept round if the value is already chosen and this change has proposed nothing. Otherwise an earlier
     // proposal of the change could still be chosen later, which only choosing a higher ballot prevents.
-    if (observed.isChosen && !change?.wasProposed && !isUnanimous) return { ...observed, ...step, need: quorum.need }
+    const mustAccept = change?.wasProposed || operation.isFencing
+    if (observed.isChosen && !mustAccept) return { ...observed, ...step, need: quorum.need }
 
     return await this.#propose(operation, { layout, quorum, ballot, prepared, observed, step, isFinal })
   }

@@ -18,7 +18,7 @@ import { writeWithoutLayout } from '../legacy/write.ts'
 import { strictLimits } from '../limits.ts'
 import { type ListingDeps, listRecords } from '../listing.ts'
 import { foundOf } from '../results.ts'
-import type { Listed, ListOptions, PutOptions } from '../types.ts'
+import type { GetOptions, Listed, ListOptions, PutOptions } from '../types.ts'
 import { Change, type WriteRequest } from './change.ts'
 import { type Chosen, Proposer, type ProposerDeps } from './compare-and-set.ts'
 import type { LayoutWorker } from './layout-worker.ts'
@@ -46,14 +46,14 @@ export class StrictOperations {
    * A linearizable read. Without a majority, it throws QUORUM_UNAVAILABLE under a strict policy, and otherwise answers
    * with `isEnough` false.
    */
-  async read(key: string, asked: Asked): Promise<Outcome> {
+  async read(key: string, asked: Asked, { isFencing = false }: GetOptions = {}): Promise<Outcome> {
     const { coordinator, layouts } = this.#deps
     const { level, signal } = asked
     const older = await this.#prepareAndListOlder(key, asked)
     if (older.length > 0) return { ...(await coordinator.read(key, asked)), older }
 
     try {
-      const chosen = await this.#run(key, undefined, signal)
+      const chosen = await this.#run(key, undefined, signal, { isFencing })
       const { value, isPublished, need } = chosen
       if (!isPublished) await publish(this.#deps, key, chosen, atDefaultLevel(asked))
 
@@ -176,9 +176,14 @@ export class StrictOperations {
     return layouts.policyOf(key) ? [] : layouts.older()
   }
 
-  #run(key: string, change: Change | undefined, signal: AbortSignal | undefined): Promise<Chosen> {
+  #run(
+    key: string,
+    change: Change | undefined,
+    signal: AbortSignal | undefined,
+    { isFencing = false } = {},
+  ): Promise<Chosen> {
     const running = this.#deps.layouts.current
-      ? this.#proposer.run(key, change, signal)
+      ? this.#proposer.run(key, change, signal, { isFencing })
       : Promise.reject(noLayoutError(this.#deps))
     return this.#withRecoveryAdvice(running, signal)
   }

@@ -7,6 +7,7 @@ import { NodeError } from '../../../peer/home/errors.ts'
 import type { KeyOptions } from '../../../peer/operations/reading.ts'
 
 const pinOptions = ['copies', 'wait', 'expiresMs', 'offload', 'label', 'replaces', 'maxSize']
+const namingOptions = ['name', 'ifVersion']
 const nameWriteOptions = ['w', 'strict', 'ifVersion']
 
 /**
@@ -22,11 +23,11 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   find: ['ref'],
   export: ['ref'],
   import: [...pinOptions, 'pin'],
-  'dag/put': [...pinOptions, 'pin'],
-  'dag/put-all': [...pinOptions, 'pin'],
+  'dag/put': [...pinOptions, ...namingOptions, 'pin'],
+  'dag/put-all': [...pinOptions, ...namingOptions, 'pin'],
   'dag/get': ['ref'],
-  'dir/edit': ['ref', 'changes', ...pinOptions, 'profile'],
-  'dir/put': ['ref', 'to', ...pinOptions, 'profile'],
+  'dir/edit': ['ref', 'changes', ...pinOptions, ...namingOptions, 'profile'],
+  'dir/put': ['ref', 'to', ...pinOptions, ...namingOptions, 'profile'],
   'pin/add': ['ref', ...pinOptions],
   'pin/set': ['ref', 'copies', 'all'],
   'pin/rm': ['ref', 'force'],
@@ -34,7 +35,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   'pin/ls': ['partial', 'removed'],
   status: ['ref'],
   'name/get': ['name', 'r', 'strict'],
-  'name/set': ['name', 'value', ...nameWriteOptions, 'merge'],
+  'name/set': ['name', 'value', ...nameWriteOptions, 'merge', 'pin', 'copies', 'wait', 'maxSize'],
   'name/rm': ['name', ...nameWriteOptions],
   'name/ls': ['prefix', 'r', 'partial', 'after', 'limit'],
   'name/watch': ['prefix', 'initial'],

@@ -9,6 +9,7 @@ import { Dir } from '../dir/dir.ts'
 import { peerIpns } from '../ipns.ts'
 import { peerNames } from '../names.ts'
 import { Reading } from '../reading.ts'
+import { NamedPins } from '../replace/named-pins.ts'
 import { PinReplacements } from '../replace/replacements.ts'
 import { routingIndex } from '../routing-index.ts'
 import { UnpinnedBlocks } from '../unpinned-blocks.ts'
@@ -23,6 +24,7 @@ export interface ContentParts {
   publicNames: PublicNames
   unpinned: UnpinnedBlocks
   replacements: PinReplacements
+  namedPins: NamedPins
   dag: Dag
   dir: Dir
 }
@@ -37,8 +39,11 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
   const publicNames = new PublicNames({ follow, needOnline, activity: activities.cluster, clock, random, log })
   const keys = new IpnsKeys({ operations, reading, needOnline, publicNames, clock, random })
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
+  const namedPins = new NamedPins({ store, readable, needOnline, pinning, clock, random, log })
   const names = peerNames({
     operations,
+    namedPins,
+    content: { ports, state, operations, reading },
     publishWithKey: (key, ref, options) => keys.publish(key, ref, options),
     isOpen,
     follow,
@@ -50,8 +55,19 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
 
   const unpinned = new UnpinnedBlocks({ store, environment, operations, capacity: () => config().capacity })
   const replacements = new PinReplacements({ store, readable, needOnline, pinning, clock, log })
-  const dag = new Dag({ readable, operations, needOnline, pinning, reading, unpinned, replacements })
-  const dir = new Dir({ home, store, readable, environment, operations, needOnline, pinning, reading, replacements })
+  const dag = new Dag({ readable, operations, needOnline, pinning, reading, unpinned, replacements, namedPins })
+  const dir = new Dir({
+    home,
+    store,
+    readable,
+    environment,
+    operations,
+    needOnline,
+    pinning,
+    reading,
+    replacements,
+    namedPins,
+  })
 
-  return { reading, routing, names, ipns, ipnsKeys: keys, publicNames, unpinned, replacements, dag, dir }
+  return { reading, routing, names, ipns, ipnsKeys: keys, publicNames, unpinned, replacements, namedPins, dag, dir }
 }

@@ -34,13 +34,14 @@ export class Lifetime {
   }
 
   async goOnline(rpc: Rpc): Promise<void> {
-    const { lifecycle, replacements, publicNames, publishing, tickets, mounts } = this.#parts
+    const { lifecycle, replacements, namedPins, publicNames, publishing, tickets, mounts } = this.#parts
 
     await lifecycle.open()
     await lifecycle.finishJoin()
 
     this.#runWorkers()
-    this.#scope.defer(lifecycle.follow((online) => replacements.follow(online)))
+    for (const { pending } of [replacements, namedPins])
+      this.#scope.defer(lifecycle.follow((online) => pending.follow(online)))
 
     await this.#scope.use(rpc).resume()
     publicNames.start(this.#scope)
@@ -57,7 +58,8 @@ export class Lifetime {
   }
 
   #runWorkers(): void {
-    const { ports, state, activities, links, overview, uploads, thumbnails, replacements, monitor } = this.#parts
+    const { ports, state, activities, links, overview, uploads, thumbnails, replacements, namedPins, monitor } =
+      this.#parts
     const { clock, log } = ports
 
     const bucketLifecycle = new BucketLifecycle({ uploads, objects: () => state.online()?.objects, clock, log })
@@ -68,7 +70,8 @@ export class Lifetime {
       uploads,
       thumbnails,
       bucketLifecycle,
-      replacements,
+      replacements.pending,
+      namedPins.pending,
       ...monitor.workers,
     ]
 

@@ -2,10 +2,12 @@
 import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '../../../api/dir.ts'
 import { counted } from '../../../core/units.ts'
 import { requireNoMount } from '../../mounts/places.ts'
+import { requireRecords } from '../../node/membership.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
 import { streamNote, withNote } from '../pin-notes.ts'
-import { copiesAdded, type PinningDeps, pinContent, requireValidPinRequest, waitForCopies } from '../pins.ts'
+import { type PinningDeps, requireValidPinRequest } from '../pins.ts'
+import { type NamedPins, requireValidNaming } from '../replace/named-pins.ts'
 import type { PinReplacements } from '../replace/replacements.ts'
 import { type Change, readChanges, readPath } from './changes.ts'
 import { type EditOptions, EditRun, type EditRunDeps } from './edit-run.ts'
@@ -14,6 +16,7 @@ interface DirDeps extends EditRunDeps, Pick<OnlineDeps, 'environment'> {
   operations: Operations
   pinning: () => PinningDeps
   replacements: PinReplacements
+  namedPins: NamedPins
 }
 
 export class Dir {
@@ -52,23 +55,29 @@ export class Dir {
 
   async #replicate(ref: string, changes: readonly Change[], options: EditOptions): Promise<DirEdited> {
     const online = this.#deps.needOnline()
-    const pinning = this.#deps.pinning()
-    requireValidPinRequest(pinning, options)
+    requireValidPinRequest(this.#deps.pinning(), options)
+    requireValidNaming(options)
 
-    const { cid, pinned, leftOut } = await this.#pin(ref, changes, options)
-    const settled = await waitForCopies(pinning, cid, options, { ...options, pinned })
+    // An edit of a name's own content must not undo a write that comes in between.
+    const { name, ifVersion, signal } = options
+    const current =
+      ref === name ? await requireRecords(online.components).names.current(name, { ifVersion, signal }) : undefined
+
+    const edited = await this.#pin(current?.value ?? ref, changes, {
+      ...options,
+      ifVersion: current?.version ?? ifVersion,
+    })
     if (options.offload) online.collectSoon()
 
-    return withNote<DirEdited>({ cid: cid.toString(), ...copiesAdded(settled ?? pinned) }, leftOutNote(leftOut))
+    return edited
   }
 
   /** One lease lasts from the first read to the pin. */
-  async #pin(ref: string, changes: readonly Change[], options: EditOptions) {
+  async #pin(ref: string, changes: readonly Change[], options: EditOptions): Promise<DirEdited> {
     await using run = new EditRun(this.#deps, options)
 
     const cid = await run.apply(ref, changes)
-    const pinned = await pinContent(this.#deps.pinning(), cid, options, { signal: options.signal })
-    return { cid, pinned, leftOut: run.leftOut }
+    return withNote<DirEdited>(await this.#deps.namedPins.pin(cid, options), leftOutNote(run.leftOut))
   }
 }
 

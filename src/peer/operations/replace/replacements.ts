@@ -1,60 +1,59 @@
 // The option `replaces`: a new pin, the successor, takes the place of an old one. The old pin ends once the successor
 // has its copies and no name points to the old pin. The call that pins the successor waits a few seconds for that. If
-// an obstacle remains, the replacement is stored, and this worker tries again in the background.
+// an obstacle remains, the replacement is stored, and tried again in the background.
 // A request is one act of pinning. A pin has several if it was pinned more than once.
 import { CID } from 'multiformats/cid'
-import type { PinInfo } from '../../../api/pins.ts'
-import { type Abortable, withDeadline } from '../../../base/abort.ts'
-import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { missingBlock } from '../../../base/failures.ts'
-import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
-import { containsBlock } from '../../../content/files/read/dag.ts'
-import type { Pins } from '../../../content/pins/pins.ts'
-import { targetOf } from '../../../content/records/name-targets.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { isOfAnyName } from '../../../content/pins/name-tags.ts'
 import { parseCid } from '../../../core/cid.ts'
-import { may } from '../../../core/rights.ts'
 import { counted } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
-import { keyPointingAt } from '../../ipns/targets.ts'
-import { hasRecords } from '../../node/membership.ts'
-import type { Online, OnlineDeps } from '../../node/online.ts'
-import { operationTimes } from '../limits.ts'
 import { localLabelOf } from '../local-labels.ts'
 import { withNote } from '../pin-notes.ts'
-import {
-  clusterPins,
-  holdersPossible,
-  type PinningDeps,
-  type PinRequestOptions,
-  pinStatus,
-  unpinContent,
-} from '../pins.ts'
+import { clusterPins, type PinRequestOptions, unpinContent } from '../pins.ts'
 import type { KeyOptions } from '../reading.ts'
-import { awaitCopies, whyWaitingIsFutile } from './await-copies.ts'
-import { copiesNeeded, decideReplacement } from './decide.ts'
-import { PendingReplacements, type Replacement } from './pending.ts'
-
-interface ReplacementsDeps extends Pick<OnlineDeps, 'store' | 'readable' | 'clock' | 'log'> {
-  needOnline: () => Online
-  pinning: () => PinningDeps
-}
+import { type Replacement, replacementRows } from './jobs.ts'
+import { type Obstacle, obstacleOf, Retries } from './retries.ts'
+import {
+  decide,
+  isKnownToContain,
+  lackOfCopies,
+  nameInTheWay,
+  type SuccessorDeps,
+  statusIfPinned,
+  waitBriefly,
+} from './successor.ts'
 
 type ReplaceOptions = PinRequestOptions & KeyOptions & Abortable
 
 type Pinned = { cid: string; note?: string | undefined }
 
-/** Why the old pin has to stay for now, as a sentence for the user. Where it is undefined, the replacement is done. */
-type Obstacle = string
+interface Requests {
+  /** The requests that a replacement may end. A name ends its own. */
+  ids: string[]
+  isKeptByName: boolean
+  copies: number
+  label?: string | undefined
+}
 
-export class PinReplacements extends WakeableWorker {
-  readonly name = 'replaced pins'
-  readonly #deps: ReplacementsDeps
-  readonly #pending: PendingReplacements
+export class PinReplacements {
+  readonly pending: Retries<Replacement>
+  readonly #deps: SuccessorDeps
 
-  constructor(deps: ReplacementsDeps) {
-    super()
+  constructor(deps: SuccessorDeps) {
     this.#deps = deps
-    this.#pending = new PendingReplacements(deps.store.table('replacements'), deps.clock)
+    this.pending = new Retries({
+      name: 'replaced pins',
+      table: deps.store.table('replacements'),
+      rows: replacementRows,
+      // Several successors may race for one pin, and all but one of them may be removed again.
+      keyOf: ({ old, successor }) => `${old} ${successor}`,
+      attempt: (replacement, signal) => this.#attempt(replacement, { signal }),
+      statusOf: (count) =>
+        `${counted(count, 'replaced pin waits', 'replaced pins wait')} for copies or for a name to change`,
+      clock: deps.clock,
+      log: deps.log,
+    })
   }
 
   /**
@@ -76,175 +75,100 @@ export class PinReplacements extends WakeableWorker {
 
     // Read the old pin's requests before pinning. Any later request cancels the replacement, so two calls that replace
     // each other's pins cannot end both.
-    const { ids: requests, copies, label } = await this.#requestsOf(old, { signal })
+    const { ids: requests, isKeptByName, copies, label } = await this.#requestsOf(old, { signal })
     const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
     const pinOptions = { ...options, label: options.label ?? label, ...(inheritsCopies && { copies }) }
     const result = await pin(pinOptions)
 
     const successor = CID.parse(result.cid)
     if (successor.toV1().equals(old.toV1())) return result
-    if (requests.length === 0) return withNote(result, `nothing was replaced, because ${old} is not pinned`)
+    if (requests.length === 0) {
+      const why = isKeptByName ? 'is kept by a name, until that changes' : 'is not pinned'
+      return withNote(result, `nothing was replaced, because ${old} ${why}`)
+    }
 
-    // The old pin can skip the trash only if the successor contains it. That cannot be checked if the successor's
-    // blocks were offloaded, so a missing block counts as "not contained".
-    const containsOld = await containsBlock(this.#deps.readable, successor, old, { signal }).catch(missingBlock)
-    const isContained = containsOld ?? false
+    const isContained = await isKnownToContain(this.#deps, { successor, old, signal })
     const replacement = { old: `${old}`, successor: result.cid, requests, isContained, isOffloaded: offload, isByKey }
 
     const wantedCopies = options.copies ?? Math.max(copies, this.#deps.pinning().copies)
-    const obstacle = await this.#attemptNow(replacement, wantedCopies, { signal })
-    if (obstacle !== undefined) await this.#pending.add(replacement)
-    if (this.#pending.size > 0) this.wake()
-
+    const obstacle = await waitBriefly(this.#deps, successor, { ...replacement, copies: wantedCopies, signal })
+      .then((obstacle) => obstacle ?? this.#attempt(replacement, { signal }))
+      .catch((error) => obstacleOf(error, signal))
     if (obstacle === undefined) return result
+
+    await this.#postpone(replacement)
     return withNote(result, `${old} stays pinned for now, and is removed later: ${obstacle}`)
   }
 
-  /**
-   * Retries when a member returns or joins, since it may make the awaited copies. Returns a function to unsubscribe.
-   */
-  follow({ components }: Online): () => void {
-    return components.members.onChange(() => {
-      if (this.#pending.size === 0) return
-
-      this.#pending.retrySoon()
-      this.wake()
-    })
-  }
-
-  status(): string {
-    return `${counted(this.#pending.size, 'replaced pin waits', 'replaced pins wait')} for copies or for a name to change`
-  }
-
-  async step(signal: AbortSignal): Promise<StepResult> {
-    for (const replacement of this.#pending.takeDue()) {
-      const obstacle = await this.#attempt(replacement, { signal }).catch((error) => obstacleOf(error, signal))
-      if (obstacle === undefined) await this.#pending.remove(replacement)
-      else this.#deps.log.debug(`the replaced pin ${replacement.old} stays for now: ${obstacle}`)
-    }
-
-    const { mostMs } = operationTimes.replaceRetry
-    const delayMs = Math.min(this.#pending.delayMs, mostMs)
-
-    // An idle peer postpones the attempts that have backed off far, but not the earlier ones.
-    const isDueSoon = delayMs < mostMs / 2
-    return isDueSoon ? { next: 'later', delayMs } : whileActive(delayMs)
-  }
-
-  /**
-   * Waits briefly for the copies if enough members are online, and then makes the first attempt. Returns its obstacle.
-   */
-  async #attemptNow(replacement: Replacement, wantedCopies: number, options: Abortable): Promise<Obstacle | undefined> {
-    const members = this.#deps.needOnline().components.members.members()
-    // A peer that is not a member of a cluster has no `pins`, and no copies to wait for.
-    const pins = clusterPins(this.#deps.pinning())
-    const neededCopies = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
-
-    if (pins) {
-      const obstacle = whyWaitingIsFutile(members, neededCopies)
-      if (obstacle) return obstacle
-    }
-
-    const successor = CID.parse(replacement.successor)
-    const offlineCount = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined').length
-    const waitForCopies = (signal: AbortSignal) => awaitCopies(pins, successor, { neededCopies, offlineCount, signal })
-
-    try {
-      const { replaceWaitMs } = operationTimes
-      const outcome = await withDeadline(this.#deps.clock, replaceWaitMs, 'copying the new pin', waitForCopies, options)
-      if (outcome === 'away') return 'the new pin waits for a member that is offline'
-
-      return await this.#attempt(replacement, options)
-    } catch (error) {
-      return obstacleOf(error, options.signal)
-    }
+  async #postpone(replacement: Replacement): Promise<void> {
+    await this.pending.store(replacement).finally(() => this.pending.takeOver(replacement))
   }
 
   /** Ends the old pin, or returns why it has to stay. Undefined also if there is nothing left to replace. */
   async #attempt(replacement: Replacement, options: Abortable): Promise<Obstacle | undefined> {
-    const { requests, isContained, isByKey } = replacement
-    const { members, ledger } = this.#deps.needOnline().components
+    const { requests, isByKey } = replacement
     const pinning = this.#deps.pinning()
     const cid = CID.parse(replacement.old)
 
-    const successor = await this.#statusOf(CID.parse(replacement.successor), options)
+    const successor = await statusIfPinned(this.#deps, CID.parse(replacement.successor), options)
     if (!successor) return undefined
 
-    const old = await this.#statusOf(cid, options)
+    const old = await statusIfPinned(this.#deps, cid, options)
     if (!old || cid.equals(CID.parse(replacement.successor))) return undefined
 
-    const maySkipTrash = !isByKey && may(ledger, members.self, 'skipTrash')
-    const possibleCopies = this.#possibleCopies(replacement)
-    const decision = decideReplacement({ old, successor, possibleCopies, isContained, maySkipTrash })
-    if (decision === 'wait') return `the new pin has ${successor.held} of ${successor.copies} copies`
+    const decision = decide(this.#deps, { ...replacement, old, successor })
+    if (decision === 'wait') return lackOfCopies(successor)
 
-    const name = await this.#namePointingAt(cid, options)
-    if (name !== undefined) return `the name '${name}' points to it`
+    const obstacle = await nameInTheWay(this.#deps, cid, options)
+    if (obstacle !== undefined) return obstacle
 
-    // Older pins that wait to be replaced by the old pin now wait for its successor.
-    await this.#pending.passOn(replacement)
+    await this.#passOn(replacement)
 
     const pins = clusterPins(pinning)
-    if (pins) {
-      // A caller with an access key (`isByKey`) lacks an admin's rights. Its unpin counts as automatic, so the holders
-      // still keep the content for a while, as their safeguard against forged removals.
-      const skipsTrash = decision === 'end'
-      await pins.unpin(cid, { ...options, isFinal: skipsTrash, isAutomatic: isByKey, expected: requests })
-    } else {
+    if (!pins) {
       // Keep a local pin that was pinned again after the replacement began.
-      const request = this.#localRequest(cid)
-      const isSamePin = request !== undefined && requests.includes(request)
+      const { ids } = await this.#requestsOf(cid, options)
+      const isSamePin = ids.some((id) => requests.includes(id))
       if (isSamePin) await unpinContent(pinning, cid, options)
+
+      return undefined
     }
 
-    return undefined
+    // A caller with an access key (`isByKey`) lacks an admin's rights. Its unpin counts as automatic, so the holders
+    // still keep the content for a while, as their safeguard against forged removals.
+    const isFinal = decision === 'end'
+    if (await pins.unpin(cid, { ...options, isFinal, isAutomatic: isByKey, expected: requests })) return undefined
+
+    // The pin has a request that was not expected. One of a name only delays the replacement.
+    const { isKeptByName } = await this.#requestsOf(cid, options)
+    return isKeptByName ? 'a name keeps it' : undefined
   }
 
-  #possibleCopies({ isOffloaded }: Replacement): number {
-    const pinning = this.#deps.pinning()
-    return holdersPossible(pinning, isOffloaded ? pinning.components?.members.self : undefined)
-  }
+  /** Call before a replaced pin ends. If B ends in favor of C, a pending replacement of A by B becomes one by C. */
+  async #passOn(ending: Replacement): Promise<void> {
+    const { successor, isOffloaded } = ending
+    const earlier = this.pending.jobs().filter((replacement) => replacement.successor === ending.old)
 
-  async #statusOf(cid: CID, options: Abortable): Promise<PinInfo | undefined> {
-    try {
-      return await pinStatus(this.#deps.pinning(), cid, options)
-    } catch (error) {
-      if (codeOf(error) === 'NOT_PINNED') return undefined
-      throw error
+    for (const replacement of earlier) {
+      // C is known to contain A only if C contains B and B contains A.
+      const isContained = replacement.isContained && ending.isContained
+      await this.#postpone({ ...replacement, successor, isOffloaded, isContained })
+      await this.pending.remove(replacement)
     }
   }
 
-  async #namePointingAt(cid: CID, options: Abortable): Promise<string | undefined> {
-    const { components } = this.#deps.needOnline()
-    const { members, names, ipns } = components
-    if (targetOf(ipns.ownValue ?? '')?.equals(cid.toV1())) return `/ipns/${members.self}`
-
-    // In a cluster, the publication that a key's value needs has a pin request of its own.
-    const keyName = components.isAlone ? await keyPointingAt(components, cid, options) : undefined
-    if (keyName) return keyName.name
-
-    return hasRecords(components) ? await names.pointingAt(cid, options) : undefined
-  }
-
-  async #requestsOf(cid: CID, options: Abortable): ReturnType<Pins['requestsOf']> {
+  async #requestsOf(cid: CID, options: Abortable): Promise<Requests> {
     const pins = clusterPins(this.#deps.pinning())
-    if (pins) return await pins.requestsOf(cid, options)
+    if (pins) {
+      const { ids, copies, label } = await pins.requestsOf(cid, options)
+      return { ids: ids.filter((id) => !isOfAnyName(id)), isKeptByName: ids.some(isOfAnyName), copies, label }
+    }
 
-    const local = this.#localRequest(cid)
-    const { label } = localLabelOf(this.#deps.store.pins, this.#deps.needOnline().components, cid)
-    return { ids: local === undefined ? [] : [local], copies: 0, label }
+    // A local pin has no requests. The time at which it was added stands in for one: pinning it again changes that too.
+    const localPins = this.#deps.store.pins
+    const pin = localPins.get(cid)
+    const ids = pin && !pin.isForNames ? [pin.addedMs.toString()] : []
+    const { label } = localLabelOf(localPins, this.#deps.needOnline().components, cid)
+    return { ids, isKeptByName: pin?.isForNames === true, copies: 0, label }
   }
-
-  /**
-   * A local pin has no requests. The time at which it was added stands in for one: pinning it again changes that too.
-   */
-  #localRequest(cid: CID): string | undefined {
-    return this.#deps.store.pins.get(cid)?.addedMs.toString()
-  }
-}
-
-/** The successor is pinned by now, so a failure only postpones the replacement. */
-function obstacleOf(error: unknown, signal: AbortSignal | undefined): Obstacle {
-  signal?.throwIfAborted()
-  return sentenceOf(error)
 }
