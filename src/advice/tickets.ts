@@ -1,6 +1,8 @@
 // Advice about tickets, which give another person some files, and about mistaking them for invites. An invite that is
 // sent in place of a ticket gives access to the whole cluster.
+
 import * as commands from './commands.ts'
+import { option } from './option.ts'
 
 export const notAnInvite = `this is a ticket for files, not an invite to a cluster: fetch them with '${commands.get('TICKET')}'`
 
@@ -12,5 +14,4 @@ export const insteadOfInvite = `an invite is for your own machines. To give anot
 
 export const reachFurther = `for a guest elsewhere, it needs a forwarded port, a hub ('${commands.inviteHub()}') or the rendezvous ('${commands.configRendezvous('public')}')`
 
-export const sinceWithTicket =
-  "a ticket offers only its current version, so 'since' does not apply; use 'follow', or 'overwrite' with 'delete'"
+export const sinceWithTicket = `a ticket offers only its current version, so ${option('since')} does not apply; use ${option('follow')}, or ${option('overwrite')} with ${option('delete')}`

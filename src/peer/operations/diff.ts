@@ -1,4 +1,5 @@
-// `diff`: compares the content of two REFs.
+// `diff`: compares the content of two REFs. Each is resolved and read as it would be alone, with the rights of the
+// caller, and what is fetched is only cached. The comparison itself is in src/content/files/read/diff.ts.
 import type { Difference } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'

@@ -344,7 +344,7 @@ test('an update refuses a directory that does not have the old version, and chan
   const folders = ['1', '2', '3'].map((text) => ({ a: file(text), b: file(text === '1' ? '1' : '2') }))
   const [first, second, third] = await Array.fromAsync(folders, (folder) => site.add(folder))
 
-  await assert.rejects(site.get(second, { since: first }), { code: 'NOT_FOUND_PATH', message: /without 'since'/ })
+  await assert.rejects(site.get(second, { since: first }), { code: 'NOT_FOUND_PATH', message: /without --since/ })
   await mkdir(site.mirror)
   await assert.rejects(site.get(second, { since: first }), { code: 'TARGET_EXISTS', message: /does not have/ })
   assert.deepEqual(await readdir(site.mirror), [])

@@ -63,6 +63,18 @@ lab('faults under a running peer', { concurrency: 16 }, (scenario) => {
     await synced({ ...files, new: '2' })
   })
 
+  scenario('a mirror follows names that change only in case', { on: ['exFAT'] }, async ({ a, b }) => {
+    const add = async () => JSON.parse(await b.machine.cli('--json', 'add', a.path)).cid
+    await a.sh('mkdir Docs; echo 1 | tee Docs/page Docs/same > Readme')
+    const before = await add()
+    await a.sh('mv Docs docs; rm Readme; echo 2 | tee docs/page > readme')
+    const after = await add()
+
+    await b.machine.cli('get', before, '-o', b.path)
+    await b.machine.cli('get', after, '-o', b.path, '--since', before)
+    assert.equal(JSON.parse(await b.machine.cli('--json', 'add', '--only-hash', b.path)).cid, after)
+  })
+
   scenario('directories that differ by case are never mixed', { on: ['exFAT'] }, async ({ a, b, open, synced }) => {
     await open(
       'mkdir \u00c4rger \u00e4rger; echo 1 | tee \u00c4rger/both > \u00c4rger/one; echo 2 | tee \u00e4rger/both > \u00e4rger/two',

@@ -1,6 +1,7 @@
 // Checks that a directory can be updated from an old version (update.ts). An update trusts the paths that do not
 // change, so starting from the wrong version would leave a mixture of versions, and report success.
 import { stat } from 'node:fs/promises'
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { platform } from '../../../base/platform.ts'
 import type { Table } from '../../../core/ports.ts'
@@ -12,12 +13,16 @@ import { unixfsOf } from '../unixfs/unixfs.ts'
 import { hasEntry } from './already-there.ts'
 import { lastGetOf } from './folder-notes.ts'
 import { joinNormalized, requireEntryName } from './names.ts'
-import type { Versions } from './update.ts'
+
+export interface Versions {
+  before: Tree
+  after: Tree
+}
 
 /** How many names of a version are looked up to tell whether a directory has anything to do with it. */
 const sampleSize = 8
 
-const remedy = "get all of the content, without 'since'"
+const remedy = `get all of the content, without ${option('since')}`
 
 /** `isResumed`: this very update was interrupted. Throws NOT_DIRECTORY, NOT_FOUND_PATH and TARGET_EXISTS. */
 export async function requireOldVersion(
@@ -28,7 +33,8 @@ export async function requireOldVersion(
 ): Promise<{ isResumed: boolean }> {
   for (const { reader, root } of [before, after]) {
     const { type } = contentOf(unixfsOf(await reader.get(root, options)))
-    if (type !== 'directory') throw new FilesError('NOT_DIRECTORY', `'since' needs directories, and ${root} is none`)
+    if (type !== 'directory')
+      throw new FilesError('NOT_DIRECTORY', `${option('since')} needs directories, and ${root} is none`)
   }
   await requireDirectory(path)
 

@@ -1,6 +1,5 @@
 // Remembers the inode and change time of each file that one run has written. Any modification updates the change time,
 // so a file that the user has since edited or replaced is not mistaken for the written one.
-import type { Mark } from '../system/disk.ts'
 import type { FileId } from '../system/file-id.ts'
 
 /** A file's inode number and change time. */
@@ -23,12 +22,12 @@ export class PlacedFiles {
     return this.#changedMs.get(ino) === ctimeMs
   }
 
-  addTouched(before: Mark, after: Mark): void {
-    this.#marksBefore.set(after.mark, before.mark)
+  addTouched(markBefore: string, markAfter: string): void {
+    this.#marksBefore.set(markAfter, markBefore)
   }
 
   /** True if this run has written the file, or if nothing but this run has changed it since it had `earlierMark`. */
-  isOwn(current: Mark, earlierMark: string | undefined): boolean {
+  isOwn(current: Place & { mark: string }, earlierMark: string | undefined): boolean {
     const markBefore = this.#marksBefore.get(current.mark) ?? current.mark
     return markBefore === earlierMark || this.has(current)
   }

@@ -17,18 +17,13 @@ import { hasEntry } from './already-there.ts'
 import type { Cleared } from './earlier.ts'
 import { fileRow, hasNote, lastGetRow, noteRows } from './folder-notes.ts'
 import { joinNormalized, requireEntryName } from './names.ts'
-import { requireOldVersion } from './old-version.ts'
+import { requireOldVersion, type Versions } from './old-version.ts'
 import { PlacedFiles } from './placed.ts'
 import { type Selection, type WriteDeps, type WriteOptions, type Written, writeTo } from './write.ts'
 
 export interface UpdateDeps extends Omit<WriteDeps, 'reader'> {
   /** See folder-notes.ts. */
   table: Table
-}
-
-export interface Versions {
-  before: Tree
-  after: Tree
 }
 
 /** What is on the disk at a changed path. `old` and `new` are files or links that equal that version. */
@@ -117,7 +112,7 @@ function absentIfTooLong(error: unknown): undefined {
 /** Copies moved files into the store, because the file that is about to be deleted may be their only source. */
 async function keepMovedContent({ reader }: Tree, steps: Step[], { signal }: Abortable): Promise<void> {
   const leaving = new Set(steps.filter(({ found }) => found === 'old').map(({ before }) => `${before!.cid}`))
-  const needed = steps.flatMap(({ after, found }) => (after?.type === 'file' && found !== 'new' ? [after.cid] : []))
+  const needed = steps.flatMap(({ after }) => (after?.type === 'file' ? [after.cid] : []))
 
   const moved = needed.filter((cid) => leaving.has(`${cid}`))
   if (moved.length > 0) await reader.fetchAll?.(moved, { signal, copiesReferences: true })
@@ -140,14 +135,23 @@ class Update {
   async deleteOld(): Promise<void> {
     for (const step of this.#steps.toReversed()) {
       this.#options.signal?.throwIfAborted()
-      const { path, found, before, after } = step
+      const { found, before, after } = step
+      if (!before || before.type === after?.type) continue
 
-      if (found === 'directory' && after?.type !== 'directory') await this.#deleteDirectory(step)
-      if (found === 'old' && before!.type !== after?.type) await this.#deleteFile(step)
-
-      const isReplaced = this.#options.overwrite && after !== undefined && after.type !== 'directory'
-      if (found === 'other' && !isReplaced) this.#keep(path)
+      if (found === 'directory' && before.type === 'directory') await this.#deleteDirectory(step)
+      if (found === 'old') await this.#deleteFile(step)
     }
+
+    // Where names ignore case, what was in the way may have just been deleted under its old spelling.
+    for (const step of this.#steps) if (this.#isUsers(step) && markAt(step.path)) this.#keep(step.path)
+  }
+
+  /** True if what was found belongs to neither version, and may not be replaced. */
+  #isUsers({ found, before, after }: Step): boolean {
+    if (found === 'directory') return before?.type !== 'directory' && after?.type !== 'directory'
+
+    const isReplaced = this.#options.overwrite && after !== undefined && after.type !== 'directory'
+    return found === 'other' && !isReplaced
   }
 
   async #deleteFile({ path, mark }: Step): Promise<void> {
@@ -157,8 +161,7 @@ class Update {
     this.removed++
   }
 
-  async #deleteDirectory({ path, before, after }: Step): Promise<void> {
-    if (before?.type !== 'directory') return this.#keep(path)
+  async #deleteDirectory({ path, after }: Step): Promise<void> {
     if (await removeFolder(path)) return
 
     for (const { name } of (await readFolder(path)).entries) this.#keep(joinNormalized(path, name))

@@ -334,7 +334,7 @@ class TreeWriter implements AsyncDisposable {
     const before = markAt(path)
     await setAttributes(path, attributes)
     const after = markAt(path)
-    if (before && after) this.#options.placed?.addTouched(before, after)
+    if (before && after) this.#options.placed?.addTouched(before.mark, after.mark)
   }
 
   #removeLeftovers(folder: string): Promise<string[]> {
