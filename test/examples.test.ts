@@ -39,6 +39,9 @@ const expected: Record<string, { words: RegExp[] }> = {
       /^set on (\d) of \1\nthe other reads the same: true\nBe kind\.\ntoo late: VERSION_MISMATCH\nclosed for today\n$/,
     ],
   },
+  'site.ts': {
+    words: [/^added company\nadded company\/about.html\nchanged index.html\ndeleted about\nWelcome back\n$/],
+  },
   'share-a-folder.ts': {
     words: [
       /^laptop received: swim\ndesktop received: swim and read\nversion by laptop: 13 bytes\n(.*\n)?version by desktop: 4 bytes\n$/,
