@@ -7,12 +7,15 @@ import type { Peer } from '../../src/index.ts'
 import { answerParent } from '../../src/lab/bench/role.ts'
 import { copies, type NextRoot, recordBytes, type Shape, shapes } from './dags.ts'
 import { openHelia, openPotluck, type Store, storeOf } from './programs.ts'
+import { type Layout, Site } from './site.ts'
 
 export type Command =
   | { do: 'open'; program: 'potluck' | 'Helia'; home: string; port: number }
   | { do: 'add'; from: number; to: number; inFlight: number }
   | { do: 'put'; from: number; to: number; batchSize: number; inFlight: number }
   | { do: 'build'; shape: Shape; size: number }
+  | { do: 'publish'; layout: Layout; files: number; mirror: string }
+  | { do: 'edit' | 'diff' | 'update' }
   | { do: 'join'; invite: string }
   | { do: 'invite' | 'read' | 'extend' | 'status' | 'heap' | 'close' | 'nothing' }
 
@@ -34,6 +37,7 @@ export interface Answer extends Result {
 let peer: Peer
 let store: Store
 let nextRoot: NextRoot
+let site: Site
 /** The CIDs of the first records, by their numbers. */
 const cids = new Map<number, string>()
 const cidsMax = 2_000
@@ -101,6 +105,13 @@ async function perform(command: Command): Promise<Result | undefined> {
       return void (await nextRoot())
     case 'extend':
       return void (await nextRoot())
+    case 'publish':
+      site = new Site(peer, command)
+      return void (await site.publish())
+    case 'edit':
+    case 'diff':
+    case 'update':
+      return void (await site[command.do]())
     case 'invite':
       return { invite: (await peer.invite()).line }
     case 'join':

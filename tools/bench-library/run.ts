@@ -1,13 +1,14 @@
-// Measures the library: beside Helia, with many pins, with batches, and with new roots over old DAGs. It prints the
-// tables of docs/reference/performance.md. Run it after `npm run build`:
-//   npm run bench:library -- [helia] [records] [batches] [roots]
-//     [--records 0,2000,20000] [--batches 1,1000] [--chain 100,3000] [--tree 100,5000]
+// Measures the library: beside Helia, with many pins, with batches, with new roots over old DAGs, and with a site. It
+// prints the tables of docs/reference/performance.md. Run it after `npm run build`:
+//   npm run bench:library -- [helia] [records] [batches] [roots] [sites]
+//     [--records 0,2000,20000] [--batches 1,1000] [--chain 100,3000] [--tree 100,5000] [--files 300,30000]
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { median } from '../../src/lab/bench/report.ts'
 import { type Column, printTables, sizesOf } from '../bench-tables.ts'
 import { Cluster, startMember, type Usage } from './cluster.ts'
 import { installHelia, requireBuild } from './programs.ts'
+import type { Layout } from './site.ts'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -16,6 +17,7 @@ const { values, positionals } = parseArgs({
     batches: { type: 'string', default: '1,1000' },
     chain: { type: 'string', default: '100,3000' },
     tree: { type: 'string', default: '100,5000' },
+    files: { type: 'string', default: '300,30000' },
   },
 })
 
@@ -23,6 +25,7 @@ const runs = 3
 const addsPerRun = 1000
 const batchedRecords = { warmUp: 1000, measured: 4000 }
 const rootsPerShape = 50
+const versionsPerSite = 30
 const inFlight = 64
 
 const interrupted = new AbortController()
@@ -151,5 +154,37 @@ async function newRoots(directory: string): Promise<Map<string, Column>> {
   return columns
 }
 
+async function siteCost(cluster: Cluster, site: { layout: Layout; files: number; mirror: string }): Promise<Column> {
+  await cluster.costOf(() => cluster.first.ask({ do: 'publish', ...site }))
+
+  const edits = await cluster.costOf(async () => {
+    for (let version = 0; version < versionsPerSite; version++) await cluster.first.ask({ do: 'edit' })
+  })
+  const diffs = await cluster.first.ask({ do: 'diff' })
+  const updates = await cluster.first.ask({ do: 'update' })
+
+  return {
+    'Changing one file and naming the result, CPU ms of four members': edits.cpuMs / versionsPerSite,
+    '`diff`, CPU ms': diffs.cpuMs / versionsPerSite,
+    '`get --since`, CPU ms': updates.cpuMs / versionsPerSite,
+  }
+}
+
+async function sites(directory: string): Promise<Map<string, Column>> {
+  using cluster = new Cluster(directory, signal)
+  await cluster.form(4)
+  const measure = (layout: Layout, files: number): Promise<Column> =>
+    siteCost(cluster, { layout, files, mirror: join(directory, `mirror-${layout}-${files}`) })
+
+  // Without a first round, compiling the code would be counted against the smallest site.
+  await measure('nested', 99)
+
+  const columns = new Map<string, Column>()
+  for (const files of sizesOf('files', values.files, 100))
+    for (const layout of ['nested', 'flat'] as const)
+      columns.set(`${files.toLocaleString('en')} ${layout}`, await measure(layout, files))
+  return columns
+}
+
 requireBuild()
-await printTables({ helia: besideHelia, records: manyRecords, batches, roots: newRoots }, positionals)
+await printTables({ helia: besideHelia, records: manyRecords, batches, roots: newRoots, sites }, positionals)
