@@ -45,6 +45,7 @@ export { parseSize, parseTime as parseDuration } from './core/units.ts'
 export { describeError, type ErrorCode, PotluckError } from './interfaces/library/errors.ts'
 export type {
   AddAllOptions,
+  CidLike,
   Content,
   CreatePeerOptions,
   DirChange,

@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { describeOptions } from './describe-options.js'
 import { installFuse } from './fuse.js'
 import { joinLibrary } from './join-library.js'
 import { root } from './npm.js'
@@ -16,6 +17,7 @@ for (const args of [...(hasTypes ? [declare] : []), ['tools/bundle.js']])
   execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 2, 2] })
 
 await joinLibrary()
+if (hasTypes) await describeOptions(join(root, 'dist'))
 
 // Node.js can require an ES module, but TypeScript does not know that with `"module": "node16"`.
 writeFileSync(join(root, 'dist/index.cjs'), "module.exports = require('./index.js')\n")

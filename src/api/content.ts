@@ -5,6 +5,8 @@ import type { FoundVia, PeerId } from '../core/peer.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import {
   bytes,
+  type CidText,
+  cidText,
   count,
   flag,
   list,
@@ -21,7 +23,9 @@ import {
   word,
 } from './schema.ts'
 
-export const byRef = positional<[ref: string]>({ ref: text('CID, CID/a/b, /ipfs/CID/a/b, /ipns/NAME/a/b or a name') })
+export const byRef = positional<[ref: CidText]>({
+  ref: cidText('CID, CID/a/b, /ipfs/CID/a/b, /ipns/NAME/a/b or a name'),
+})
 
 const copies = (description: string) => count(description, { minimum: 1, maximum: limits.copiesMax })
 
@@ -49,7 +53,7 @@ export const pinning = {
   ...keeping,
   offload: optional(flag('drop the local copy once other members hold all replicas; it is kept if they cannot')),
   label: optional(text("the pin's name; default: the label of the pin that it replaces, or else the name of the file")),
-  replaces: optional(text('the CID of a pin to remove once the new pin has its copies and no name points to it')),
+  replaces: optional(cidText('the CID of a pin to remove once the new pin has its copies and no name points to it')),
   ...bounded,
 }
 
@@ -166,8 +170,7 @@ export const contentOperations = {
       ),
       overwrite: optional(flag('replace existing files whose content differs; otherwise they cause an error')),
       delete: optional(flag('delete unmodified files written by an earlier `get` that the source no longer has')),
-      /** The version that `output` has now. Only what differs from it is fetched, written and deleted. */
-      since: optional(text('the REF that the output directory has now; only what differs is written or deleted')),
+      since: optional(cidText('the REF that the output directory has now; only what differs is written or deleted')),
       preserveMode: optional(flag('restore stored permissions; default: only for a ticket')),
       preserveMtime: optional(flag('restore stored modification times; default: only for a ticket')),
       password: optional(text('the password of a ticket')),
@@ -197,14 +200,13 @@ export const contentOperations = {
     gives: 'many',
     result: entry,
   }),
-  /** Yields each path that differs between two versions, and reads only those. */
   diff: operation({
     path: 'diff',
     summary: 'List the paths that differ between two versions of a directory',
     allows: 'read',
-    positional: positional<[oldRef: string, newRef: string]>({
-      old: text('the REF of the old version'),
-      new: text('the REF of the new version'),
+    positional: positional<[oldRef: CidText, newRef: CidText]>({
+      old: cidText('the REF of the old version'),
+      new: cidText('the REF of the new version'),
     }),
     gives: 'many',
     result: difference,

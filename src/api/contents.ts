@@ -1,6 +1,6 @@
 // The fields that all operations have in common which give content to other people: links, `send` and `publish`.
 import { positional } from './operation.ts'
-import { count, list, object, optional, type TypeOf, text } from './schema.ts'
+import { type CidText, cidText, count, list, object, optional, type TypeOf, text } from './schema.ts'
 
 /** The most paths of one kind that a result names. */
 export const namedPathsMax = 100
@@ -34,8 +34,8 @@ export const contents = object(
 )
 export type Contents = TypeOf<typeof contents>
 
-export const byRefOrPath = positional<[ref: string]>({
-  ref: text(
+export const byRefOrPath = positional<[ref: CidText]>({
+  ref: cidText(
     "a REF, or a path on the peer's machine: an absolute one, or with `cwd` a relative one; `ref:REF` is never a path",
   ),
 })

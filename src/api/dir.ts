@@ -2,7 +2,7 @@
 import { contentOperations, copiesReport, pinning } from './content.ts'
 import { naming, namingReport } from './names.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { list, object, optional, path, type TypeOf, text } from './schema.ts'
+import { type CidText, cidText, list, object, optional, path, type TypeOf, text } from './schema.ts'
 
 const edited = object({ cid: text('the changed directory'), ...copiesReport, ...namingReport })
 export type DirEdited = TypeOf<typeof edited>
@@ -13,7 +13,7 @@ const change = object(
     content: optional(text('the content of the file, as text')),
     base64: optional(text('the content of the file, as Base64')),
     link: optional(text('the path at which `target` appears')),
-    target: optional(text('the REF of a file or directory')),
+    target: optional(cidText('the REF of a file or directory')),
     makeDirectory: optional(text('the path of a directory to create')),
     move: optional(text('the path of an entry to move to `to`')),
     to: optional(text('the new path, which must not exist')),
@@ -27,7 +27,7 @@ export type RequestedChange = Omit<TypeOf<typeof change>, 'content'> & {
   content?: string | AsyncIterable<Uint8Array> | undefined
 }
 
-const ref = text('the directory: CID, CID/a/b, a label or a name')
+const ref = cidText('the directory: CID, CID/a/b, a label or a name')
 const profile = optional(text('unixfs-v1-2025 or unixfs-v0-2015; default: that of the CID version of the directory'))
 const { hidden, ignore, preserveMode, preserveMtime } = contentOperations.add.options
 
@@ -36,7 +36,7 @@ export const dirOperations = {
     path: 'dir/edit',
     summary: 'Apply changes to a directory, all or none, and pin the result',
     allows: 'write',
-    positional: positional<[ref: string, changes: RequestedChange[]]>({
+    positional: positional<[ref: CidText, changes: RequestedChange[]]>({
       ref,
       changes: list(change, 'applied in this order'),
     }),
@@ -47,7 +47,7 @@ export const dirOperations = {
     path: 'dir/put',
     summary: 'Put a file or directory, or the body of the request, into a directory, and pin the result',
     allows: 'write',
-    positional: positional<[ref: string, source: string | AsyncIterable<Uint8Array>, to: string]>({
+    positional: positional<[ref: CidText, source: string | AsyncIterable<Uint8Array>, to: string]>({
       ref,
       source: path('file or directory'),
       to: text('its path in the directory'),

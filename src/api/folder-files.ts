@@ -91,7 +91,7 @@ export const fileOperations = {
     positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
     options: {
       sort: optional(word(sortKeys, 'default: name')),
-      descending: optional(flag()),
+      descending: optional(flag('reverse the order')),
       offset: optional(count('entries to skip')),
       limit: optional(count('default: 500')),
       version: optional(

@@ -1,11 +1,11 @@
 // Operations that read a folder's content by path. They need no local directory.
 import { aFile, byName, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, nullable, object, optional, text, word } from './schema.ts'
+import { cidText, count, flag, list, nullable, object, optional, text, word } from './schema.ts'
 
 const aPath = positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) })
 const cid = optional(
-  text('the CID of a version of this path, as `folder/versions` lists them; default: the current one'),
+  cidText('the CID of a version of this path, as `folder/versions` lists them; default: the current one'),
 )
 
 export const readOperations = {

@@ -3,14 +3,27 @@
 import * as commands from '../advice/commands.ts'
 import { byName, failure, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { bytes, count, flag, integer, list, object, optional, type TypeOf, text, word } from './schema.ts'
+import {
+  bytes,
+  type CidText,
+  cidText,
+  count,
+  flag,
+  integer,
+  list,
+  object,
+  optional,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 const identity = {
   file: inFolder,
-  cid: text(`the file's CID in the profile unixfs-v1-2025, as '${commands.addOnlyHash()}' prints it`),
+  cid: cidText(`the file's CID in the profile unixfs-v1-2025, as '${commands.addOnlyHash()}' prints it`),
   size: count('bytes'),
 }
-type Identity = [name: string, file: string, cid: string, size: number]
+type Identity = [name: string, file: string, cid: CidText, size: number]
 const upload = positional<Identity>({ ...byName.fields, ...identity })
 
 const uploadedFile = object({

@@ -6,7 +6,7 @@ import { dagOperations } from './dag.ts'
 import { dirOperations } from './dir.ts'
 import { type Gives, type Operation, operation, positional } from './operation.ts'
 import { operations } from './operations.ts'
-import { type Fields, flag, optional, type Schema, text } from './schema.ts'
+import { cidText, type Fields, flag, optional, type Schema, text } from './schema.ts'
 
 /** Argument types that a JSON schema cannot describe. A `value` is passed on unchecked; the method validates it. */
 export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'changes' | 'value' | 'values'
@@ -33,11 +33,11 @@ export const libraryOperations = {
   dag: {
     put: method('one', { value: kind('value') }, dagOperations.put.options),
     putAll: method('one', { values: kind('values') }, dagOperations.putAll.options),
-    get: method('one', { ref: text() }),
+    get: method('one', { ref: cidText() }),
   },
   dir: {
     ...dirOperations,
-    edit: method('one', { ref: text(), changes: kind('changes') }, dirOperations.edit.options),
+    edit: method('one', { ref: cidText(), changes: kind('changes') }, dirOperations.edit.options),
   },
   blockstore: {
     has: method('one', { cid }),

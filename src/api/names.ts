@@ -4,7 +4,21 @@
 import { bounded, byRef, keeping } from './content.ts'
 import { allowPartial } from './listing.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { count, either, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
+import {
+  type CidText,
+  cidText,
+  count,
+  either,
+  flag,
+  list,
+  nullable,
+  object,
+  optional,
+  quantity,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 const byName = positional<[name: string]>({ name: text('a name, such as team/handbook') })
 export const byIpnsName = positional<[name: string]>({ name: text('k51…, 12D3KooW… or /ipns/…') })
@@ -98,7 +112,7 @@ export const nameOperations = {
     path: 'name/set',
     summary: 'Set a name to a CID or text',
     allows: 'write',
-    positional: positional<[name: string, value: string]>({ ...byName.fields, value: text('a CID or text') }),
+    positional: positional<[name: string, value: CidText]>({ ...byName.fields, value: cidText('a CID or text') }),
     options: {
       ...writeOptions,
       merge: optional(flag('replace all conflicting values')),

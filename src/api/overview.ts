@@ -90,7 +90,7 @@ export const overviewOperations = {
     path: 'setup',
     summary: "Get or set the step of the web page's first-run guide; `done` hides it",
     allows: 'manage',
-    options: { step: optional(word(setupSteps)) },
+    options: { step: optional(word(setupSteps, 'the step to save')) },
     result: object({ step: word(setupSteps) }),
   }),
   activity: operation({

@@ -12,6 +12,8 @@ import { offSite } from './off-site.ts'
 import { operation, positional } from './operation.ts'
 import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
 import {
+  type CidText,
+  cidText,
   count,
   either,
   flag,
@@ -211,7 +213,7 @@ export const peerOperations = {
     path: 'status',
     summary: 'Get the status of this peer or one pin, or preview a membership change',
     allows: 'read',
-    positional: positional<[ref?: string]>({ ref: optional(text('a pin')) }),
+    positional: positional<[ref?: CidText]>({ ref: optional(cidText('a pin')) }),
     options: { preview: optional(text('leave, forget=PEER or zone=NAME; without a ref')) },
     result: either([peerStatus, pin, preview]),
   }),
@@ -251,10 +253,10 @@ export interface PreviewOptions extends Abortable {
 }
 
 /** The overloads of `status`, whose result type depends on its arguments. */
-export interface StatusMethod {
+export interface StatusMethod<Ref = string> {
   (): Promise<Status>
-  (ref: string, options?: Abortable): Promise<PinInfo>
+  (ref: Ref, options?: Abortable): Promise<PinInfo>
   (options: PreviewOptions): Promise<PreviewInfo>
-  (ref: string | undefined, options?: Abortable): Promise<Status | PinInfo>
+  (ref: Ref | undefined, options?: Abortable): Promise<Status | PinInfo>
   (options: Abortable): Promise<Status>
 }

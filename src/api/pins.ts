@@ -7,6 +7,8 @@ import { endingKeys } from './keys.ts'
 import { allowPartial } from './listing.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import {
+  type CidText,
+  cidText,
   count,
   either,
   flag,
@@ -199,8 +201,8 @@ export const pinOperations = {
     path: 'pin/set',
     summary: 'Change the number of copies of existing pins',
     allows: 'write',
-    positional: positional<[ref?: string | string[]]>({
-      ref: optional(either([text(), list(text())], 'one or more pins; omit it with `all`')),
+    positional: positional<[ref?: CidText | CidText[]]>({
+      ref: optional(either([cidText(), list(cidText())], 'one or more pins; omit it with `all`')),
     }),
     options: {
       copies: optional(count('the new number of replicas; required')),

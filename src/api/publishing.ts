@@ -3,7 +3,7 @@ import { unconfirmed } from './confirmation.ts'
 import { byRef } from './content.ts'
 import { byRefOrPath, contents, cwd } from './contents.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { flag, list, object, optional, type TypeOf, text } from './schema.ts'
+import { type CidText, cidText, flag, list, object, optional, type TypeOf, text } from './schema.ts'
 
 const published = object({
   cid: text(),
@@ -43,7 +43,7 @@ export const publishingOperations = {
     options: {
       cwd,
       dryRun: optional(flag('publish nothing, and only return the CID and the `contents`')),
-      ifCid: optional(text('refuse unless the content has this CID, such as that of a dry run')),
+      ifCid: optional(cidText('refuse unless the content has this CID, such as that of a dry run')),
     },
     result: published,
   }),
@@ -51,13 +51,13 @@ export const publishingOperations = {
     path: 'publish/all',
     summary: 'Publish many REFs, and give the outcome for each in their order; one that fails does not stop the others',
     allows: 'manage',
-    positional: positional<[refs: string[]]>({
-      refs: list(text(), `at most ${publishedAtOnceMax} REFs or paths, as for \`publish\``),
+    positional: positional<[refs: CidText[]]>({
+      refs: list(cidText(), `at most ${publishedAtOnceMax} REFs or paths, as for \`publish\``),
     }),
     options: {
       cwd,
       dryRun: optional(flag('publish nothing, and only return the CIDs and the `contents`')),
-      ifCids: optional(list(text(), 'for each REF, the CID that its content must have')),
+      ifCids: optional(list(cidText(), 'for each REF, the CID that its content must have')),
     },
     gives: 'many',
     result: publishOutcome,
@@ -81,7 +81,7 @@ export const publishingOperations = {
     path: 'unpublish',
     summary: 'Stop serving published content; it stays pinned',
     allows: 'manage',
-    positional: positional<[cid: string]>({ cid: text() }),
+    positional: positional<[cid: CidText]>({ cid: cidText() }),
     result: object({ cid: text(), note: optional(text('the members that may still serve it')), unconfirmed }),
   }),
 }

@@ -5,6 +5,10 @@
 // These keys exist only for the type checker. They attach a value's type, and whether it is optional, to its schema.
 declare const valueType: unique symbol
 declare const optionalMark: unique symbol
+declare const cidMark: unique symbol
+
+/** Any string. The mark makes the library's methods take a `CID` object in its place. */
+export type CidText = string & { readonly [cidMark]?: true }
 
 /** A JSON schema of values of type T. */
 export interface Schema<out T = unknown> {
@@ -22,11 +26,11 @@ export type TypeOf<S> = S extends Schema<infer T> ? T : never
 
 export type Fields = Readonly<Record<string, Schema>>
 
-type OptionalKeys<F> = { [K in keyof F]: F[K] extends OptionalSchema ? K : never }[keyof F]
-
-/** The type of an object with these properties. */
+/** The type of an object with these properties. Mapping `keyof F` itself keeps the comments of the properties. */
 export type ObjectOf<F> = Flat<
-  { [K in Exclude<keyof F, OptionalKeys<F>>]: TypeOf<F[K]> } & { [K in OptionalKeys<F>]?: TypeOf<F[K]> | undefined }
+  { -readonly [K in keyof F as F[K] extends OptionalSchema ? never : K]: TypeOf<F[K]> } & {
+    -readonly [K in keyof F as F[K] extends OptionalSchema ? K : never]?: TypeOf<F[K]> | undefined
+  }
 >
 
 /** Flattens an intersection type, so that error messages and editors show its properties. */
@@ -41,6 +45,8 @@ const schema = <T>(keywords: object, description?: string): Schema<T> =>
 
 /** Pass `T` for a branded string type, such as PeerId. */
 export const text = <T extends string = string>(description?: string) => schema<T>({ type: 'string' }, description)
+/** An argument that may be a CID, such as a REF. The library also takes a `CID` object for it. */
+export const cidText = (description?: string) => schema<CidText>({ type: 'string', 'x-cid': true }, description)
 export const flag = (description?: string) => schema<boolean>({ type: 'boolean' }, description)
 export const number = (description?: string) => schema<number>({ type: 'number' }, description)
 /** An integer that is at least 0, unless `bounds` says otherwise. */

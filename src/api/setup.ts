@@ -37,7 +37,7 @@ export const setup = operation({
       ),
     ),
     name: optional(text('name of this machine')),
-    presence: optional(word(['always', 'sometimes'])),
+    presence: optional(word(['always', 'sometimes'], 'whether this machine is always on')),
     share: optional(
       list(path(), "directories to share; an empty or missing one receives the cluster's folder of the same name"),
     ),

@@ -6,6 +6,7 @@ import { abandoned } from './failures.ts'
 
 /** The last argument of every function that can be cancelled while it waits. */
 export interface Abortable {
+  /** Cancels the call. */
   signal?: AbortSignal | undefined
 }
 

@@ -27,6 +27,7 @@ export interface Progress {
 }
 
 export interface Reporting {
+  /** Called as the work proceeds. */
   onProgress?: ((progress: Progress) => void) | undefined
 }
 

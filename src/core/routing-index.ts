@@ -10,9 +10,14 @@ export interface RoutedPeer extends PeerInfo {
   protocols: string[]
 }
 
+interface ProviderOptions extends Abortable {
+  /** Also query the hubs. Never set it when answering as a hub. */
+  hubs?: boolean
+}
+
 export interface RoutingIndex {
-  /** Ends after `operationTimes.routingMs`. `hubs` also queries the hubs; never set it when answering as a hub. */
-  providers(cid: CID, options?: Abortable & { hubs?: boolean }): AsyncIterable<Provider>
+  /** Ends after `operationTimes.routingMs`. */
+  providers(cid: CID, options?: ProviderOptions): AsyncIterable<Provider>
   peer(peer: PeerId, options?: Abortable): Promise<RoutedPeer | undefined>
   /** The newest valid record of a name; undefined if none is found. */
   ipns(name: PeerId, options?: Abortable): Promise<IpnsRecord | undefined>

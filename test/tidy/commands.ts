@@ -56,7 +56,6 @@ const withOwnFlags = [
   'src/advice/system.ts',
   'src/api/reword.ts',
   'src/base/suggestions.ts',
-  'src/content/files/write/already-there.ts',
   'src/interfaces/gateway/links/style.ts',
   'src/peer/autostart/',
   'src/peer/mounts/sleep-guard.ts',

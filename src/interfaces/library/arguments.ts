@@ -9,6 +9,7 @@ import type { Kind } from '../../api/library.ts'
 import type { Operation } from '../../api/operation.ts'
 import { type Fields, mayBeOmitted, type Schema } from '../../api/schema.ts'
 import { CodedError } from '../../base/errors.ts'
+import { parseCid } from '../../core/cid.ts'
 import { faultOf, isObject } from '../../peer/http-client/check.ts'
 import { blockFrom, bytesFrom, contentFrom, itemsFrom } from './bytes.ts'
 import { changesFrom } from './dir-changes.ts'
@@ -27,9 +28,6 @@ const codes: Record<string, ErrorCode> = {
   lifetimeMs: 'LIFETIME_INVALID',
   lockMs: 'LOCK_INVALID',
 }
-
-/** The arguments that take a CID object as well as text. */
-const cidArguments = ['ref', 'replaces', 'old', 'new', 'since']
 
 /** The readers of arguments that are not JSON values. The schema of such an argument names its kind in `x-kind`. */
 const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) => unknown> = {
@@ -60,8 +58,9 @@ export function splitOptions({ positional }: Operation, given: unknown[]): { fir
 function optionsIndexOf(fields: Schema[], given: unknown[]): number {
   const lastIndex = given.length - 1
   const lastField = fields[lastIndex]
+  const last = given[lastIndex]
 
-  const optionsReplaceLastField = lastField && mayBeOmitted(lastField) && isOptions(given[lastIndex])
+  const optionsReplaceLastField = lastField && mayBeOmitted(lastField) && isOptions(last) && !CID.asCID(last)
   return optionsReplaceLastField ? lastIndex : fields.length
 }
 
@@ -81,15 +80,17 @@ function isPath(schema: Schema, value: unknown): boolean {
   return typeof value === 'string' && !takesOnlyContent
 }
 
-export function readFields(fields: Fields, given: Options): Options {
+/** `prefix` begins the path of each field in errors. */
+export function readFields(fields: Fields, given: Options, prefix = ''): Options {
   const copy: Options = {}
   for (const [name, schema] of Object.entries(fields)) {
-    const value = readValue(schema, given[name], name)
+    const value = readValue(schema, given[name], prefix + name)
     if (value !== undefined) copy[name] = value
   }
   return copy
 }
 
+/** `name` is the path of the value in the arguments, such as `files[2].size`. */
 function readValue(schema: Schema, value: unknown, name: string): unknown {
   // Null counts as omitted, except for an enum: a choice such as a role is too important to default by accident.
   const isOmitted = value === undefined || (value === null && !schema.enum)
@@ -97,20 +98,21 @@ function readValue(schema: Schema, value: unknown, name: string): unknown {
 
   // Copy a list or an object item by item.
   const { items, properties } = containerSchemaOf(schema, value) ?? {}
-  if (items) return Array.from(value as unknown[], (item) => readValue(items as Schema, item, `each of ${name}`))
-  if (properties && isOptions(value)) return readFields(properties as Fields, value)
+  if (items) return Array.from(value as unknown[], (item, at) => readValue(items as Schema, item, `${name}[${at}]`))
+  if (properties && isOptions(value)) return readFields(properties as Fields, value, `${name}.`)
 
-  const takesCid = cidArguments.includes(name)
+  const takesCid = alternativesOf(schema).some((alternative) => alternative['x-cid'])
   if (takesCid && isObject(value) && CID.asCID(value)) return cidFrom(value, name).toString()
 
   return readScalar(schema, value, name)
 }
 
+const alternativesOf = (schema: Schema): Schema[] => (schema.anyOf as Schema[] | undefined) ?? [schema]
+
 /** Among the alternatives that a schema allows, the one for lists if `value` is a list, or else that for objects. */
 function containerSchemaOf(schema: Schema, value: unknown): Schema | undefined {
-  const alternatives = (schema.anyOf as Schema[] | undefined) ?? [schema]
   const wantedType = Array.isArray(value) ? 'array' : 'object'
-  return alternatives.find(({ type }) => type === wantedType)
+  return alternativesOf(schema).find(({ type }) => type === wantedType)
 }
 
 function readScalar(schema: Schema, value: unknown, name: string): unknown {
@@ -149,11 +151,11 @@ function isTime(schema: Schema, value: unknown, name: string): boolean {
   return typeof value === 'number' || (isDate(value) && !isDuration)
 }
 
-/** Copies a CID, which may come from the application's own version of multiformats. Throws REQUEST_INVALID. */
+/** Parses a CID, or copies one, which may come from the application's own version of multiformats. Throws REQUEST_INVALID. */
 export function cidFrom(value: unknown, what: string): CID {
   try {
-    return CID.decode(new Uint8Array(CID.asCID(value)!.bytes))
+    return CID.decode(new Uint8Array((typeof value === 'string' ? parseCid(value) : CID.asCID(value))!.bytes))
   } catch {
-    throw wrongArgument(what, 'a CID object of multiformats', value)
+    throw wrongArgument(what, 'a valid CID, as text or as an object of multiformats', value)
   }
 }

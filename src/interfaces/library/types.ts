@@ -1,12 +1,13 @@
 // The types of the library's peer. Everything here is public API, so no type exposes libp2p or the peer's internals.
 import type { CID } from 'multiformats/cid'
-import type { Added, Difference } from '../../api/content.ts'
+import type { Added } from '../../api/content.ts'
 import type { DagPutOptions, DagStored, DagStoredAll } from '../../api/dag.ts'
 import type { DirEdited, DirEditOptions, DirPutOptions } from '../../api/dir.ts'
 import type { addAllOptions } from '../../api/library.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer as Operations } from '../../api/operations.ts'
-import type { ObjectOf } from '../../api/schema.ts'
+import type { StatusMethod } from '../../api/peer.ts'
+import type { CidText, ObjectOf } from '../../api/schema.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Log } from '../../base/log.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -19,6 +20,12 @@ type Items<T> = Iterable<T> | AsyncIterable<T>
 
 /** The content of a file. A string is stored as UTF-8, except as the first argument of `add`, where it is a path. */
 export type Content = Chunk | Blob | AsyncIterable<Chunk> | ReadableStream<Chunk>
+
+/** A CID as text, or as an object of any version of multiformats. */
+export type CidLike =
+  | string
+  | CID
+  | (Pick<CID, 'code' | 'version'> & { readonly bytes: Uint8Array; readonly multihash: object })
 
 export type AddAllOptions = ObjectOf<typeof addAllOptions> & LongOptions
 
@@ -33,7 +40,7 @@ export type DirChange =
       /** The path at which `target` appears. A file replaces a file, and a directory replaces a directory. */
       link: string
       /** A file or directory: a CID, a path below one, a label or a name. */
-      target: string | CID
+      target: CidLike
     }
   | {
       /** The path of a directory. If it exists, it stays as it is. */
@@ -81,37 +88,42 @@ export interface ProtocolStream {
 }
 
 type BlockBytes = Uint8Array | Items<Uint8Array>
-type BlockOptions = Abortable & { offline?: boolean | undefined }
+type BlockOptions = Abortable & {
+  /** Read only the local store. */
+  offline?: boolean | undefined
+}
 type Pairs = AsyncGenerator<{ cid: CID; bytes: AsyncGenerator<Bytes> }>
 
 /** A `Blockstore` of interface-blockstore. */
 interface Blockstore {
   /** Checks only the local store. */
-  has(cid: CID, options?: Abortable): Promise<boolean>
-  get(cid: CID, options?: BlockOptions): AsyncGenerator<Bytes>
+  has(cid: CidLike, options?: Abortable): Promise<boolean>
+  get(cid: CidLike, options?: BlockOptions): AsyncGenerator<Bytes>
   /** Stores a block. Unless it is pinned, it is not replicated, and stays only until `delete` or `gc` is called. */
-  put(cid: CID, bytes: BlockBytes, options?: Abortable): Promise<CID>
+  put(cid: CidLike, bytes: BlockBytes, options?: Abortable): Promise<CID>
   /** The block stays if a pin, a folder or a running operation needs it. */
-  delete(cid: CID, options?: Abortable): Promise<void>
-  getMany(cids: Items<CID>, options?: BlockOptions): Pairs
-  putMany(pairs: Items<{ cid: CID; bytes: BlockBytes }>, options?: Abortable): AsyncGenerator<CID>
-  deleteMany(cids: Items<CID>, options?: Abortable): AsyncGenerator<CID>
+  delete(cid: CidLike, options?: Abortable): Promise<void>
+  getMany(cids: Items<CidLike>, options?: BlockOptions): Pairs
+  putMany(pairs: Items<{ cid: CidLike; bytes: BlockBytes }>, options?: Abortable): AsyncGenerator<CID>
+  deleteMany(cids: Items<CidLike>, options?: Abortable): AsyncGenerator<CID>
   /** The blocks that were put here since the last `gc`. */
   getAll(options?: Abortable): Pairs
 }
 
-type Argument<T> = T extends AsyncIterable<Uint8Array> ? Content : T
+type Text<T> = keyof CidText extends keyof T ? CidLike : T
+type Structure<T> = T extends AbortSignal | ((...given: never) => unknown) ? T : { [K in keyof T]: Argument<T[K]> }
+type Argument<T> = T extends string ? Text<T> : T extends AsyncIterable<Uint8Array> ? Content : Structure<T>
 type Arguments<A extends unknown[]> = { [K in keyof A]: Argument<A[K]> }
 type Result<R> = R extends AsyncIterable<infer T> ? AsyncGenerator<T extends Uint8Array ? Bytes : T> : R
 
-/** The declared operations, changed to accept any `Content` where they take a byte stream. */
+/** The declared operations, changed to accept any `Content` for a byte stream, and a `CID` object for a CID. */
 type Exposed<T> = {
   readonly [K in keyof T]: T[K] extends (...given: infer A) => infer R
     ? (...given: Arguments<A>) => Result<R>
     : Exposed<T[K]>
 }
 
-type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | 'dir' | 'diff' | typeof Symbol.asyncDispose>>
+type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | 'dir' | typeof Symbol.asyncDispose>>
 
 /** Properties that earlier potluck versions exposed without documenting them. */
 export interface Undocumented {
@@ -138,7 +150,7 @@ interface EndedKey {
 type Inherited = Declared & Undocumented & { [Symbol.asyncDispose](): Promise<void> } & AsyncDisposable
 
 export interface Peer extends Inherited {
-  readonly status: Operations['status']
+  readonly status: StatusMethod<CidLike>
   /** Reads the saved settings, or saves one. */
   config(
     ...given: Parameters<Operations['config']>
@@ -150,22 +162,20 @@ export interface Peer extends Inherited {
    * Adds files from memory as one directory with one pin. An entry without content whose path begins or ends with `/`
    * is a directory.
    */
-  addAll(entries: Items<{ path: string; content?: Content }>, options?: AddAllOptions): Promise<Added>
-  /** Yields each path that differs between two versions, and reads only those. */
-  diff(oldRef: string | CID, newRef: string | CID, options?: LongOptions): AsyncGenerator<Difference>
+  addAll(entries: Items<{ path: string; content?: Content }>, options?: Argument<AddAllOptions>): Promise<Added>
   readonly dag: {
     /** Stores a value as DAG-CBOR, and pins it with everything that its `CID` objects link to. */
-    put(value: unknown, options?: DagPutOptions): Promise<DagStored>
+    put(value: unknown, options?: Argument<DagPutOptions>): Promise<DagStored>
     /** Stores each value as `put` does, and pins them all under one root, which costs far less than a pin for each. */
-    putAll(values: Items<unknown>, options?: DagPutOptions): Promise<DagStoredAll>
+    putAll(values: Items<unknown>, options?: Argument<DagPutOptions>): Promise<DagStoredAll>
     /** A path selects a value inside the node, and follows links. `T` is not checked. */
-    get<T = unknown>(ref: string | CID, options?: LongOptions): Promise<T>
+    get<T = unknown>(ref: CidLike, options?: LongOptions): Promise<T>
   }
   readonly dir: {
     /** Applies the changes in order, all or none, and pins the resulting directory. The original stays as it is. */
-    edit(ref: string | CID, changes: readonly DirChange[], options?: DirEditOptions): Promise<DirEdited>
+    edit(ref: CidLike, changes: readonly DirChange[], options?: Argument<DirEditOptions>): Promise<DirEdited>
     /** Adds `source` as `add` does (a string is a local path), and puts it at the path `to` in the directory. */
-    put(ref: string | CID, source: Content, to: string, options?: DirPutOptions): Promise<DirEdited>
+    put(ref: CidLike, source: Content, to: string, options?: Argument<DirPutOptions>): Promise<DirEdited>
   }
   readonly blockstore: Blockstore
   readonly topics: {

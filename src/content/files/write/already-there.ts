@@ -3,6 +3,7 @@
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Random } from '../../../base/random.ts'
 import { codecs, matches } from '../../../core/block.ts'
@@ -68,7 +69,7 @@ export async function requireOverwritable(path: string, stats: Stats, { overwrit
   if (!overwrite)
     throw new FilesError(
       'TARGET_EXISTS',
-      `'${path}' is already there with other content; it is replaced only with --overwrite`,
+      `'${path}' is already there with other content; it is replaced only with ${option('overwrite')}`,
     )
 }
 
