@@ -1,4 +1,5 @@
-// `dir edit` and `dir put`: change a directory by its CID, and pin the result.
+// `dir edit` and `dir put`: change a directory by its CID, and pin the result. The original blocks stay as they are,
+// so a failed edit changes nothing. changes.ts validates the request, and edit-run.ts builds the new tree.
 import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '../../../api/dir.ts'
 import { counted } from '../../../core/units.ts'
 import { requireNoMount } from '../../mounts/places.ts'
