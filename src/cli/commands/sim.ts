@@ -18,7 +18,7 @@ import { scaleFlags, simScale } from './sim-scale.ts'
 import { simSweep, sweepFlags } from './sim-sweep.ts'
 
 const summary =
-  "run a simulation: 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'feeds', 'folders', " +
+  "run a simulation: 'peer', 'claims', 'records', 'reads', 'names', 'overload', 'crowd', 'pins', 'feeds', 'folders', " +
   "'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' " +
   '(fault simulations, which check guarantees under injected faults), ' +
   "'members' (traffic by cluster size), " +
@@ -36,7 +36,7 @@ const stepsDefaults = [
   'kits: 16',
   'locks: 12',
   'overload: 8',
-  'peer, reads, history, conversion: 30',
+  'peer, reads, names, history, conversion: 30',
   'household: 6, the number of days simulated in its year',
   'crowd: 64, the size of the content in units of 128 KiB',
 ].join('; ')
@@ -111,7 +111,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'feeds', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'names', 'overload', 'crowd', 'pins', 'feeds', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })

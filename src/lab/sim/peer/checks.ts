@@ -40,6 +40,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     versions: ({ versions }, judged) => versions && checkVersions(versions, judged),
     converted: ({ conversion }, judged) => conversion && checkConverted(conversion, judged),
     answers: ({ reads }, judged) => reads?.checkAnswers(judged),
+    named: ({ names }, judged) => names?.checkPins(judged),
     verdicts: checkVerdicts,
   },
   /** These run once at the end, and may change the stores. */

@@ -241,6 +241,22 @@ export const presets = {
       faults: [],
     }),
   },
+  // Users race to set names that keep their content. At most one disk or machine is lost for good.
+  names: {
+    peers: 5,
+    steps: 30,
+    peersMin: 4,
+    bugs: [],
+    shapeOf: (random) => ({
+      ...paceOf(random),
+      names: true,
+      stepMs: pick(random, [60, 400, 2_000]),
+      trouble: pick(random, ['still', 'still', 'all'] as const),
+      lossesMost: 1,
+      faultEverySteps: 5,
+      faults: repeated(4, 'cutPowerInWrite'),
+    }),
+  },
   // Users read while many machines join, some or all of them slow.
   overload: {
     peers: 3,

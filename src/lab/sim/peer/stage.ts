@@ -39,6 +39,8 @@ export interface Shape {
   conversion?: { roles: readonly Role[]; storageMachines: number }
   /** Names, pins and folders that users read while members are away. */
   reads?: true
+  /** Names that keep their content, and that users race to set. */
+  names?: true
   /** A mass join, during `reads`. `slowShare` of the machines need about `eventMs` for each timer and message. */
   overload?: { joinsPerMember: number; eventMs: number; slowShare: number }
   /** A folder that S3 clients use as a bucket. */

@@ -9,6 +9,7 @@ import { HistoryWorkload } from '../history/workload.ts'
 import { HouseholdWorkload } from '../household/workload.ts'
 import { KitsWorkload } from '../kits/workload.ts'
 import { LocksWorkload } from '../locks/workload.ts'
+import { NamesWorkload } from '../names/workload.ts'
 import { PinsWatch } from '../pins/watch.ts'
 import { PoolWorkload } from '../pool/workload.ts'
 import { fork } from '../random.ts'
@@ -31,6 +32,7 @@ export interface World extends Stage {
   conversion: ConversionWorkload | undefined
   claims: ClaimsWorkload | undefined
   reads: ReadsWorkload | undefined
+  names: NamesWorkload | undefined
 }
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
@@ -51,6 +53,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     locks: shape.locks && new LocksWorkload(forkStage(), shape.locks),
     claims: shape.claims && new ClaimsWorkload(forkStage(), shape.claims),
     reads: shape.reads && new ReadsWorkload(forkStage()),
+    names: shape.names && new NamesWorkload(forkStage()),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
 
