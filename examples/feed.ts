@@ -1,5 +1,6 @@
 // A feed of DAG nodes with two writers. Each post links to the one before it, and a name points at the newest.
-// Compare-and-set keeps the writers from losing each other's posts. In a project of your own, import from 'potluck'.
+// Compare-and-set keeps the writers from losing each other's posts, and the name keeps the whole feed as one pin.
+// In a project of your own, import from 'potluck'.
 import { CID } from 'multiformats/cid'
 import { createPeer, type Peer, PotluckError } from '../src/index.ts'
 
@@ -12,9 +13,8 @@ async function append(peer: Peer, text: string): Promise<void> {
   for (;;) {
     const head = await peer.names.get('feed', { strict: true })
     const post: Post = { text, previous: head.value === null ? null : CID.parse(head.value) }
-    const { cid } = await peer.dag.put(post, { wait: 2 })
     try {
-      await peer.names.set('feed', cid, { ifVersion: head.version })
+      await peer.dag.put(post, { name: 'feed', ifVersion: head.version, wait: 2 })
       return
     } catch (error) {
       // The other writer was faster: try again on top of its post.

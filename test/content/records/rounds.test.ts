@@ -83,3 +83,34 @@ test('a new owner copies a vote that was being committed when the layout changed
   const [[, [, set]]] = answers.decode(page).entries
   assert.ok(Buffer.from(set).includes('next'))
 })
+
+test('a write that only a minority has accepted can still happen after a read, but not after a fencing one', async () => {
+  for (const [isFencing, expected] of [
+    [false, 'next'],
+    [true, 'first'],
+  ]) {
+    await using cluster = await open('abcde')
+    await cluster.settled(10)
+    const readOn = async (name, options = {}) =>
+      text((await cluster.run(cluster.records(name).get('lock', { strict: true, ...options }))).winner.value)
+
+    cluster.partition(['a', 'b'], [...'cde'])
+    await assert.rejects(cluster.swap('next'), /may still take effect/)
+    assert.equal(await readOn('c', { isFencing }), 'first')
+
+    cluster.heal()
+    cluster.partition([...'abc'], [...'de'])
+    assert.equal(await readOn('a'), expected)
+  }
+})
+
+test("an exact 'none' does not match a removed key", async () => {
+  await using cluster = await open('abc')
+  const put = (key, options) =>
+    cluster.run(cluster.records('a').put(key, bytes('x'), { ifVersion: 'none', ...options }))
+  await cluster.run(cluster.records('a').remove('lock', { strict: true }))
+
+  await assert.rejects(put('lock', { isExact: true }), { code: 'VERSION_MISMATCH' })
+  await put('new', { isExact: true })
+  await put('lock')
+})

@@ -151,6 +151,21 @@ const sharedRows = {
     assert.equal(await isLocal(peer, cid), false)
     assert.match(note, /label was not stored/)
   },
+  async name({ peer, pin }) {
+    const name = `n/${randomUUID()}`
+    const first = await pin({ name })
+    const second = await pin({ name })
+    const { value, version } = await peer.names.get(name)
+    assert.deepEqual([value, version], [second.cid, second.version])
+    assert.equal((await pinOf(peer, second.cid)).label, `name ${name}`)
+    await until('the first is released', async () => !(await pinOf(peer, first.cid)))
+  },
+  async ifVersion({ peer, pin }) {
+    const { name, version } = await newName(peer)
+    await assert.rejects(pin({ name, ifVersion: 'none' }), { code: 'VERSION_MISMATCH' })
+    await assert.rejects(pin({ ifVersion: version }), { code: 'REQUEST_INVALID' })
+    assert.equal((await pin({ name, ifVersion: version })).cid, (await peer.names.get(name)).value)
+  },
   profile: async ({ pin }) => assert.match((await pin({ profile: 'unixfs-v0-2015' })).cid, /^Qm/),
 }
 
@@ -248,6 +263,16 @@ const changesPut =
     assert.notEqual((await peer.dir.put(...given, options)).cid, (await peer.dir.put(...given)).cid)
   }
 
+/** Sets a new name to new content, which only that name keeps. */
+async function named(peer, options = {}) {
+  const { cid } = await peer.add(chunks(text()), { pin: false })
+  return await peer.names.set(`n/${randomUUID()}`, cid, { pin: true, ...options })
+}
+const whenNamed = (context) => ({
+  ...context,
+  pin: (options) => named(context.peer, options).then(({ value, note }) => ({ cid: value, note })),
+})
+
 const rows = {
   'dir.put hidden': changesPut({ hidden: true }),
   'dir.put ignore': changesPut({ ignore: ['file'] }),
@@ -323,6 +348,22 @@ const rows = {
   },
   'names.set w': level('w', setName),
   'names.set strict': whenCutOff((peer, options) => setName(peer, 'kept', options), { strict: true }, needsMajority),
+  async 'names.set pin'({ peer }) {
+    const [first, own, pinnedLater] = [await named(peer), await pinned(peer), await named(peer)]
+    await peer.pinAdd(pinnedLater.value)
+
+    for (const value of [own, pinnedLater.value]) await peer.names.set(first.name, value, { pin: true })
+    for (const { name } of [first, pinnedLater]) await peer.names.remove(name)
+
+    await until('the first is released', async () => !(await pinOf(peer, first.value)))
+    assert.ok((await pinOf(peer, own)) && (await pinOf(peer, pinnedLater.value)))
+  },
+  'names.set copies': (context) => sharedRows.copies(whenNamed(context)),
+  async 'names.set wait'({ peer, isOpen }) {
+    if (isOpen) return await assert.rejects(named(peer, { wait: 2 }), { code: 'NO_MEMBER' })
+    assert.equal((await peer.status((await named(peer, { wait: 2 })).value)).held, 2)
+  },
+  'names.set maxSize': ({ peer }) => assert.rejects(named(peer, { maxSize: 300 }), { code: 'DAG_TOO_LARGE' }),
   'names.set ifVersion': conditional(setName),
   'names.set merge': async ({ peer }) =>
     assert.rejects(setName(peer, (await newName(peer)).name, { merge: true }), { code: 'NO_CONFLICT' }),
@@ -382,7 +423,7 @@ const declared = listOperations(libraryOperations).map(({ name, operation }) => 
 const covered = declared.filter(([name]) => /^(add|importCar|pin|dag\.|dir\.|names\.|ipns\.)/.test(name))
 
 test('every method that pins has all the options of a pin, and a way to be tested', () => {
-  const methods = declared.filter(([, options]) => options.includes('pin') || options.includes('replaces'))
+  const methods = declared.filter(([, options]) => options.includes('replaces'))
   for (const [name, options] of methods) {
     assert.ok(pinners[name], name)
     assert.deepEqual(

@@ -126,3 +126,27 @@ test('replacing a pin with itself, or one that does not exist, changes nothing',
   await machines.expect({ pinned: [file] })
   assert.equal(await call(textOf(peer.cat(file.cid))), 'text')
 })
+
+for (const winner of [0, 1])
+  test(`the old pin ends if successor ${winner} of two stays`, async () => {
+    using machines = await open(4)
+    const { peer } = machines[0]
+    const head = await machines.append()
+    await machines.call(peer.names.set('feed', head.cid))
+    const posts = [await machines.append(head), await machines.append(head)]
+
+    await machines.call(peer.pinRemove(posts[1 - winner].cid, { now: true }))
+    await machines.call(peer.names.set('feed', posts[winner].cid))
+    await machines.run(60_000)
+    await machines.expect({ pinned: [posts[winner]] })
+  })
+
+test('an old root that is far from the new one goes to the trash', async () => {
+  using machines = await open(1)
+  const old = await machines.append()
+  let head = old
+  for (let at = 0; at < 40; at++) head = await machines.append(head, { replaces: undefined, pin: false })
+
+  const last = await machines.append(head, { replaces: old.cid })
+  await machines.expect({ pinned: [last], trash: [old] })
+})
