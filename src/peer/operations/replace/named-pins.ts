@@ -177,7 +177,9 @@ export class NamedPins {
         signal,
       )
 
-      const isNoteworthy = keepsPrevious && obstacle !== undefined
+      // Once a later write has released this content too, the delay is no longer this caller's concern.
+      const isDelayed = keepsPrevious && obstacle !== undefined
+      const isNoteworthy = isDelayed && !(await this.#isReleased(content.root, { signal }))
       const note = isNoteworthy ? `the previous content stays pinned for now: ${obstacle}` : undefined
       return { written, pinned, note }
     } finally {
@@ -249,6 +251,13 @@ export class NamedPins {
       if (codeOf(error) === 'NOT_KEPT') return undefined
       throw error
     }
+  }
+
+  async #isReleased(root: CID, options: Abortable): Promise<boolean> {
+    const isRemoved = await clusterPins(this.#deps.pinning())
+      ?.isRemoved(root, options)
+      .catch(logged(this.#deps.log, 'read a pin', options.signal))
+    return isRemoved === true
   }
 
   /** Makes the caller's own attempt. If that fails, the job stays for the background. */
