@@ -69,7 +69,7 @@ for (const [role, how] of Object.entries({ storage: 'excluded', admin: 'forgotte
     await recovers('removed')
     await restart(holder)
     await recovers('restarted')
-    for (const attempt of [byKey, byKit]) await assert.rejects(attempt('live'), /--at/)
+    for (const attempt of [byKey, byKit]) await assert.rejects(attempt('live'), /option 'atMs'/)
 
     const other = await machines.start('other')
     await holder.peer.join((await other.peer.invite({ role })).line)

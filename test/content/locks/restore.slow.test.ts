@@ -46,7 +46,10 @@ test('a revoked reader, a recovery key and a kit each bring back what was locked
   await friend.start()
   await friend.peer.gc()
   const [fresh, [from]] = [await machines.start('fresh'), (await friend.peer.status()).addresses]
-  await assert.rejects(fresh.peer.folders.recover(key, fresh.at('early'), { from, name: 'early', atMs: 1 }), /--at/)
+  await assert.rejects(
+    fresh.peer.folders.recover(key, fresh.at('early'), { from, name: 'early', atMs: 1 }),
+    /option 'atMs'/,
+  )
   await fresh.peer.folders.recover(key, fresh.at('by-key'), { from, name: 'by-key', atMs })
   await fresh.peer.kits.restore(kit.key, fresh.at('by-kit'), { from, atMs })
   assert.deepEqual([fresh.readAll('by-key'), fresh.readAll('by-kit/diary')], [files, files])

@@ -114,7 +114,7 @@ describe('a kit', () => {
       fresh.peer.kits.restore(foreign, path, { from }),
       refusal('RECOVERY_REFUSED', /another cluster/),
     )
-    await assert.rejects(fresh.peer.kits.restore(foreign, path), refusal('REQUEST_INVALID', /--from/))
+    await assert.rejects(fresh.peer.kits.restore(foreign, path), refusal('REQUEST_INVALID', /option 'from'/))
     assert.equal(existsSync(path), false)
   })
 

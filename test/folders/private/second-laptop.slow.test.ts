@@ -70,7 +70,7 @@ test('a hidden folder is not duplicated unasked, and a member gets it with a fur
   await using cluster = new Cluster()
   const [first, second] = [await firstLaptop(cluster), await cluster.start('second')]
   const { folders } = second.peer
-  const needsGrant = refusal('CONFIRMATION_NEEDED', /folder grant photos MACHINE' on first/)
+  const needsGrant = refusal('CONFIRMATION_NEEDED', /folders\.grant\("photos", MACHINE\)' on first/)
   await assert.rejects(setUp(second, (await first.peer.invite()).line), needsGrant)
   mkdirSync(second.at('photos'))
   for (const options of [{}, { private: true }])
@@ -129,7 +129,7 @@ for (const isPrivate of [false, true])
       () => folders.restore('photos', Date.now(), { output: first.at('copy'), locked: true }),
     ])
       await assert.rejects(call, refusal('FOLDER_EXISTS', new RegExp(`${real} \\(at .*${stray} \\(no dir`)))
-    await assert.rejects(folders.open(stray, first.at('other')), refusal('FOLDER_EXISTS', /folder close/))
+    await assert.rejects(folders.open(stray, first.at('other')), refusal('FOLDER_EXISTS', /folders\.close/))
     await folders.purge(stray, 'b')
     await folders.restore(real, Date.now())
     assert.deepEqual(await Array.fromAsync(folders.files('photos'), ({ name }) => name), ['a'])

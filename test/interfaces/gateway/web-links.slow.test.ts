@@ -157,7 +157,7 @@ test('a hub needs hub.links, and a URL that leads to it', async () => {
   await assert.rejects(webLink(), /does not answer at http.*elsewhere/)
 
   await hub.config('hub.links', 'false')
-  await assert.rejects(webLink(), /config hub\.links true/)
+  await assert.rejects(webLink(), /config\("hub\.links", "true"\)/)
   assert.equal((await visit(url)).status, 404)
 })
 

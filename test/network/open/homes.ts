@@ -7,7 +7,7 @@ import { createPeer } from '../../../src/index.ts'
 const loopback = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
 
 export const open = { network: 'open' }
-export const refusal = { code: 'CONFIG_INVALID', message: /config network private.*--home/ }
+export const refusal = { code: 'CONFIG_INVALID', message: /config\W+network\W+private.*--home/ }
 
 export async function homesFor(t) {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-test-'))

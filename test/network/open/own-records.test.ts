@@ -86,7 +86,7 @@ test('a home directory cannot become open while its trash has a pin', async (t) 
   await peer.pinRemove(removed)
   await peer.close()
 
-  await assert.rejects(start('a', open), { code: 'CONFIG_INVALID', message: /trash.*pin rm.*--now/ })
+  await assert.rejects(start('a', open), { code: 'CONFIG_INVALID', message: /trash.*pinRemove.*now: true/ })
 
   peer = await start('a')
   await peer.pinRemove(removed, { now: true })

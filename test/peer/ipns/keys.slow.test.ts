@@ -79,7 +79,7 @@ test('bad input and a join lose no key', async () => {
   for (const name of ['self', '', 'a\nb']) await assert.rejects(ipns.create(name), refusal('REQUEST_INVALID'))
 
   const { line } = await ben.peer.invite()
-  await assert.rejects(anna.peer.join(line), refusal('REQUEST_INVALID', /ipns export/))
+  await assert.rejects(anna.peer.join(line), refusal('REQUEST_INVALID', /ipns\.export/))
   assert.deepEqual(await keysAt(anna), before)
 
   await ipns.remove('www')

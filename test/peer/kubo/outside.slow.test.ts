@@ -115,6 +115,6 @@ test('without the option the open network is not asked, and the error names it',
   const { member, stranger } = await memberAndStranger(t)
   const { cid } = await stranger.add(Buffer.from('public'))
 
-  await assert.rejects(member.pinAdd(cid), { code: 'NO_PROVIDERS', message: /--public/ })
+  await assert.rejects(member.pinAdd(cid), { code: 'NO_PROVIDERS', message: /the option 'public'/ })
   assert.equal(await sentBy(stranger), 0)
 })
