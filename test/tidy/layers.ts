@@ -274,6 +274,7 @@ const pinsEntrance = [
   'types',
   'errors',
   'pin',
+  'name-tags',
   'summary',
   'verdict',
   'retention',

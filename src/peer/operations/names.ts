@@ -8,12 +8,10 @@ import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { RecordsError } from '../../content/records/errors.ts'
-import { targetOf } from '../../content/records/name-targets.ts'
-import { parsePolicy, requireName, watchNames } from '../../content/records/names.ts'
+import { parsePolicy, type SetOptions, watchNames } from '../../content/records/names.ts'
 import { isUnanswered } from '../../core/inconclusive.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { parseRef } from '../../core/ref.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { ipnsInfo, type Publication, type PublishOptions } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
@@ -21,21 +19,21 @@ import type { Components } from '../node/assemble.ts'
 import { hasRecords, requireMember, requireRecords } from '../node/membership.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
-import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import type { Operations } from './in-flight.ts'
 import { localPinsLabeled } from './local-labels.ts'
 import { noteOnValue } from './name-keeping.ts'
-import { withNote } from './pin-notes.ts'
-import { whileFetched } from './pin-ref.ts'
-import { requireValidPinRequest } from './pins.ts'
 import { type NameResolvers, publishable } from './refs.ts'
-import type { NamedPins } from './replace/named-pins.ts'
 
 export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   follow: OnlineLifecycle['follow']
   operations: Operations
-  namedPins: NamedPins
-  content: PublicReadingDeps
+  setPinned: PeerNames['set']
+  /** Runs a write that makes no pin, and releases what the name kept before. */
+  releasing(
+    name: string,
+    options: Abortable & { waits?: boolean },
+    write: (onReplacing: SetOptions['onReplacing']) => Promise<NameInfo>,
+  ): Promise<NameInfo>
   publishWithKey(key: string, ref: string, options: PublishOptions): Promise<Publication & { name: PeerId }>
   /** True if the peer runs in the open network. */
   isOpen: () => boolean
@@ -80,7 +78,7 @@ function ipnsMethods({ operations, publishWithKey, needOnline, isOpen }: NamesDe
 const pinOnlyOptions = ['copies', 'wait', 'maxSize'] as const
 
 function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
-  const { operations, needOnline, namedPins, follow, clock, log } = deps
+  const { operations, needOnline, releasing, follow, clock, log } = deps
   const needNames = () => requireRecords(needOnline()).names
 
   return {
@@ -89,12 +87,12 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
     set: (name, value, options = {}) =>
       operations.run(options, async (signal) => {
         const { names, records, roots, isAlone } = requireRecords(needOnline())
-        if (options.pin) return await setPinned(deps, name, value, { ...definedOnly(options), signal })
+        if (options.pin) return await deps.setPinned(name, value, { ...definedOnly(options), signal })
 
         const pinOption = pinOnlyOptions.find((option) => options[option] !== undefined)
         if (pinOption) throw new NodeError('REQUEST_INVALID', `'${pinOption}' applies only together with 'pin'`)
 
-        const written = await namedPins.around(name, options, (onReplacing) =>
+        const written = await releasing(name, options, (onReplacing) =>
           names.set(name, value, { ...definedOnly(options), onReplacing, signal }),
         )
 
@@ -103,7 +101,7 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
       }),
     remove: (name, options = {}) =>
       operations.run(options, (signal) =>
-        namedPins.around(name, { ...options, waits: true, signal }, (onReplacing) =>
+        releasing(name, { ...options, waits: true, signal }, (onReplacing) =>
           needNames().remove(name, { ...definedOnly(options), onReplacing, signal }),
         ),
       ),
@@ -136,29 +134,6 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
       operations.run(options, (signal) => needNames().policy(prefix, parsePolicy(policy), { signal })),
     policies: (options = {}) => operations.stream(options, () => needNames().policies()),
   }
-}
-
-async function setPinned(
-  { namedPins, content }: NamesDeps,
-  name: string,
-  value: string,
-  options: Parameters<NamedPins['set']>[2],
-): Promise<NameInfo> {
-  requireName(name)
-  requireValidPinRequest(content.state.pinning(), options)
-  if (!targetOf(value))
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `only a CID, or a path below one, can be pinned, not '${value.slice(0, 80)}'`,
-    )
-
-  // A path is resolved from its root, so all of that is kept.
-  const rootRef = parseRef(value.trim()).root.toString()
-  const { written, pinned, note } = await whileFetched(content, rootRef, options, (root, signal) =>
-    namedPins.set(name, { root, value }, { ...options, signal }),
-  )
-
-  return withNote(withNote(written, pinned.note), note)
 }
 
 /** The resolvers for the names in a REF. Looking up a name throws NO_MEMBER on a peer that has none. */

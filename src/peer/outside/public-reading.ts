@@ -10,13 +10,13 @@ import { Scope } from '../../base/scope.ts'
 import { isPrivateBlock } from '../../core/block.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
 import { NodeError } from '../home/errors.ts'
-import type { PeerParts } from '../operations/assembly/parts.ts'
+import type { PeerBase } from '../operations/assembly/base.ts'
 import type { Content } from '../operations/content.ts'
 import { clusterPins } from '../operations/pins.ts'
-import type { ReadOptions, Resolved } from '../operations/reading.ts'
+import type { Reading, ReadOptions, Resolved } from '../operations/reading.ts'
 import { almostCid, type NameResolvers } from '../operations/refs.ts'
 
-export type PublicReadingDeps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'reading'>
+export type PublicReadingDeps = Pick<PeerBase, 'ports' | 'state' | 'operations'> & { reading: Reading }
 
 /** `isOutside`: the content is in a store that ends with the call, and not in this peer's. */
 export type Work<T> = (content: Content, resolved: Resolved & { isOutside?: true }, signal: AbortSignal) => Promise<T>

@@ -12,6 +12,7 @@ import { Reading } from '../reading.ts'
 import { NamedPins } from '../replace/named-pins.ts'
 import { PinReplacements } from '../replace/replacements.ts'
 import { routingIndex } from '../routing-index.ts'
+import { setPinnedName } from '../set-pinned-name.ts'
 import { UnpinnedBlocks } from '../unpinned-blocks.ts'
 import type { PeerBase } from './base.ts'
 
@@ -42,8 +43,9 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
   const namedPins = new NamedPins({ store, readable, needOnline, pinning, clock, random, log })
   const names = peerNames({
     operations,
-    namedPins,
-    content: { ports, state, operations, reading },
+    setPinned: (name, value, options) =>
+      setPinnedName({ ports, state, operations, reading, namedPins }, name, value, options),
+    releasing: (name, options, write) => namedPins.around(name, options, write),
     publishWithKey: (key, ref, options) => keys.publish(key, ref, options),
     isOpen,
     follow,

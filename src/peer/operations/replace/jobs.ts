@@ -1,4 +1,5 @@
-// The stored forms of the jobs that end pins (retries.ts).
+// The stored forms of the jobs that end pins, which retries.ts keeps until they are done. Later releases must be able
+// to read them, so a new field goes at the end and is optional.
 import { limits } from '../../../core/limits.ts'
 import { flag, list, maybe, message, row, type TypeOf, text } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'

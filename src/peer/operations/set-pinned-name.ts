@@ -1,0 +1,35 @@
+// `name set --pin`: fetches the content of a value, and sets a name that keeps it. replace/named-pins.ts has the order
+// of the steps, and releases what the name kept before.
+import type { NameInfo } from '../../api/names.ts'
+import { targetOf } from '../../content/records/name-targets.ts'
+import { requireName } from '../../content/records/names.ts'
+import { parseRef } from '../../core/ref.ts'
+import { NodeError } from '../home/errors.ts'
+import type { PublicReadingDeps } from '../outside/public-reading.ts'
+import { withNote } from './pin-notes.ts'
+import { whileFetched } from './pin-ref.ts'
+import { requireValidPinRequest } from './pins.ts'
+import type { NamedPins } from './replace/named-pins.ts'
+
+export async function setPinnedName(
+  deps: PublicReadingDeps & { namedPins: NamedPins },
+  name: string,
+  value: string,
+  options: Parameters<NamedPins['set']>[2] = {},
+): Promise<NameInfo> {
+  requireName(name)
+  requireValidPinRequest(deps.state.pinning(), options)
+  if (!targetOf(value))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `only a CID, or a path below one, can be pinned, not '${value.slice(0, 80)}'`,
+    )
+
+  // A path is resolved from its root, so all of that is kept.
+  const rootRef = parseRef(value.trim()).root.toString()
+  const { written, pinned, note } = await whileFetched(deps, rootRef, options, (root, signal) =>
+    deps.namedPins.set(name, { root, value }, { ...options, signal }),
+  )
+
+  return withNote(withNote(written, pinned.note), note)
+}
