@@ -76,6 +76,8 @@ test('what was added is counted', async (context) => {
     {
       cid: undefined,
       dagBytes,
+      // No block is linked twice.
+      tsize: dagBytes,
       path,
       sizeBytes: 12,
       blocks: 7,
