@@ -33,9 +33,11 @@ import { nameInTheWay, type SuccessorDeps, waitBriefly } from './successor.ts'
 interface NamingOptions {
   name?: string | undefined
   ifVersion?: string | undefined
+  w?: SetOptions['w']
+  merge?: boolean | undefined
 }
 
-type WriteOptions = PinRequestOptions & KeyOptions & LongOptions & Pick<SetOptions, 'w' | 'merge'> & NamingOptions
+type WriteOptions = PinRequestOptions & KeyOptions & LongOptions & NamingOptions
 
 interface Named {
   written: NameInfo
