@@ -59,7 +59,6 @@ const withOwnFlags = [
   'src/interfaces/gateway/links/style.ts',
   'src/peer/autostart/',
   'src/peer/mounts/sleep-guard.ts',
-  'src/peer/operations/names.ts',
   'src/peer/operations/secret-file.ts',
   'src/peer/thumbnails/decoder.ts',
 ]

@@ -3,6 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { NameInfo } from '../../api/names.ts'
 import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -89,8 +90,9 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
         const { names, records, roots, isAlone } = requireRecords(needOnline())
         if (options.pin) return await deps.setPinned(name, value, { ...definedOnly(options), signal })
 
-        const pinOption = pinOnlyOptions.find((option) => options[option] !== undefined)
-        if (pinOption) throw new NodeError('REQUEST_INVALID', `'${pinOption}' applies only together with 'pin'`)
+        const pinOption = pinOnlyOptions.find((key) => options[key] !== undefined)
+        if (pinOption)
+          throw new NodeError('REQUEST_INVALID', `${option(pinOption)} applies only together with ${option('pin')}`)
 
         const written = await releasing(name, options, (onReplacing) =>
           names.set(name, value, { ...definedOnly(options), onReplacing, signal }),
@@ -179,12 +181,12 @@ export async function requireUnnamed(
 
   const name = await components.names.pointingAt(cid, options).catch((cause: unknown) => {
     if (!isUnanswered(cause)) throw cause
-    const why = `${cid} is kept, because a name may point to it (--force skips this check): ${sentenceOf(cause)}`
+    const why = `${cid} is kept, because a name may point to it (${option('force')} skips this check): ${sentenceOf(cause)}`
     throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
   })
   if (name === undefined) return
 
-  const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use --force`
+  const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use ${option('force')}`
   throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
 }
 

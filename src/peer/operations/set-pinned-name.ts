@@ -1,5 +1,6 @@
 // `name set --pin`: fetches the content of a value, and sets a name that keeps it. replace/named-pins.ts has the order
 // of the steps, and releases what the name kept before.
+import { option } from '../../advice/option.ts'
 import type { NameInfo } from '../../api/names.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import { requireName } from '../../content/records/names.ts'
@@ -22,7 +23,7 @@ export async function setPinnedName(
   if (!targetOf(value))
     throw new NodeError(
       'REQUEST_INVALID',
-      `only a CID, or a path below one, can be pinned, not '${value.slice(0, 80)}'`,
+      `with ${option('pin')}, the value must be a CID or a path below one, not '${value.slice(0, 80)}'`,
     )
 
   // A path is resolved from its root, so all of that is kept.

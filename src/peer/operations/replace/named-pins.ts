@@ -5,6 +5,7 @@
 // Outside a cluster, pins have no requests. A root is marked instead as kept only for names, and any other pinning
 // removes that mark.
 import { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { NameInfo } from '../../../api/names.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { PinInfo } from '../../../api/pins.ts'
@@ -55,13 +56,15 @@ export function requireValidNaming(options: WriteOptions & { pin?: boolean | und
   const refusal = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
 
   if (options.name === undefined) {
-    if (options.ifVersion !== undefined) throw refusal('a version can be required only together with a name')
+    if (options.ifVersion !== undefined)
+      throw refusal(`${option('ifVersion')} applies only together with ${option('name')}`)
     return
   }
 
   requireName(options.name)
-  if (options.pin === false) throw refusal('content that gets a name here is always pinned')
-  if (options.expiresMs !== undefined) throw refusal('named content cannot expire: it is kept until the name changes')
+  if (options.pin === false) throw refusal(`${option('name')} always pins the content`)
+  if (options.expiresMs !== undefined)
+    throw refusal(`content with ${option('name')} cannot expire: it is kept until the name changes`)
 }
 
 export class NamedPins {

@@ -3,6 +3,7 @@
 // an obstacle remains, the replacement is stored, and tried again in the background.
 // A request is one act of pinning. A pin has several if it was pinned more than once.
 import { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { isOfAnyName } from '../../../content/pins/name-tags.ts'
 import { parseCid } from '../../../core/cid.ts'
@@ -69,7 +70,8 @@ export class PinReplacements {
     if (replaces === undefined) return await pin(options)
 
     const old = parseCid(replaces.trim())
-    if (!old) throw new NodeError('REQUEST_INVALID', `only a CID can be replaced, not '${replaces.slice(0, 80)}'`)
+    if (!old)
+      throw new NodeError('REQUEST_INVALID', `${option('replaces')} takes only a CID, not '${replaces.slice(0, 80)}'`)
     // Throw NO_PEER now, before anything is pinned.
     this.#deps.needOnline()
 
