@@ -6,6 +6,9 @@ import { tagOf } from './pin.ts'
 
 const marker = '@'
 
+/** With the name, the label of a pin that a name has made first. */
+export const nameLabelPrefix = 'name '
+
 function hashOf(text: string, length: number): string {
   return Buffer.from(sha256Text(text, 'hex'), 'hex').toString('base64url').slice(0, length)
 }

@@ -2,6 +2,9 @@
 // of the steps, and releases what the name kept before.
 import { option } from '../../advice/option.ts'
 import type { NameInfo } from '../../api/names.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import { requireName } from '../../content/records/names.ts'
 import { parseRef } from '../../core/ref.ts'
@@ -10,6 +13,7 @@ import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import { withNote } from './pin-notes.ts'
 import { whileFetched } from './pin-ref.ts'
 import { requireValidPinRequest } from './pins.ts'
+import type { KeyOptions } from './reading.ts'
 import type { NamedPins } from './replace/named-pins.ts'
 
 export async function setPinnedName(
@@ -27,10 +31,21 @@ export async function setPinnedName(
     )
 
   // A path is resolved from its root, so all of that is kept.
-  const rootRef = parseRef(value.trim()).root.toString()
-  const { written, pinned, note } = await whileFetched(deps, rootRef, options, (root, signal) =>
+  const parsed = parseRef(value.trim())
+  if (parsed.path.length > 0) await requirePath(deps, value.trim(), options)
+
+  const { written, pinned, note } = await whileFetched(deps, parsed.root.toString(), options, (root, signal) =>
     deps.namedPins.set(name, { root, value }, { ...options, signal }),
   )
 
   return withNote(withNote(written, pinned.note), note)
+}
+
+/** Throws PATH_NOT_FOUND. The path may end at a value inside a DAG node. */
+function requirePath({ reading }: PublicReadingDeps, ref: string, options: KeyOptions & Abortable): Promise<void> {
+  return reading.run(ref, 'pin add', options, async (content, resolved, signal) => {
+    await resolvePath(content, resolved, { signal }).catch((error: unknown) => {
+      if (codeOf(error) !== 'PATH_TO_VALUE') throw error
+    })
+  })
 }

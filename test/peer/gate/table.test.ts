@@ -21,7 +21,7 @@ const commands = new Map(commandsBelow(program()))
 test('every operation that takes a REF or a local path, or returns a URL or a ticket, is in the table', () => {
   const takesContent = ({ positional, options }) =>
     Object.entries({ ...positional.fields, ...options }).some(
-      ([name, schema]) => /^(refs?|paths?)$/.test(name) || JSON.stringify(schema).includes('absolute-path'),
+      ([name, schema]) => /^(refs?|paths?|old)$/.test(name) || JSON.stringify(schema).includes('absolute-path'),
     )
   const givesAddress = ({ result }) => ['url', 'ticket', 'contents'].some((name) => name in (result.properties ?? {}))
 
@@ -31,7 +31,8 @@ test('every operation that takes a REF or a local path, or returns a URL or a ti
 })
 
 test('every command that takes a REF or a path is in the table', () => {
-  const takesContent = ({ registeredArguments }) => registeredArguments.some((arg) => /^(ref|path)/.test(arg.name()))
+  const takesContent = ({ registeredArguments }) =>
+    registeredArguments.some((arg) => /^(ref|path|old)/.test(arg.name()))
 
   const found = [...commands].filter(([, command]) => takesContent(command))
   const listed = [...ways.map(({ command }) => command), ...known('commands')]

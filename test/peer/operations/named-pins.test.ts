@@ -204,6 +204,7 @@ test('a write that fails changes nothing and pins nothing', async () => {
     COPIES_UNAVAILABLE: () => machines.set(two, { copies: 6, wait: 6 }),
     DAG_TOO_LARGE: () => machines.set(two, { maxSize: 1 }),
     REQUEST_INVALID: () => machines.set('some text'),
+    PATH_NOT_FOUND: () => machines.set(`${two}/nope`),
     KEY_INVALID: () => machines.call(peer.dag.putValue({}, { name: '' })),
   }
   for (const [code, write] of Object.entries(refusals)) await assert.rejects(write(), { code })
@@ -248,4 +249,29 @@ test("concurrent edits of a name's own directory do not undo each other", async 
   const outcomes = await machines.call(Promise.allSettled([edit('site', 1), edit('site', 2)]))
   assert.deepEqual(outcomes.map(({ reason }) => reason?.code).sort(), ['VERSION_MISMATCH', undefined])
   assert.deepEqual(await machines.pinned(), [outcomes.find(({ value }) => value).value.cid])
+})
+
+test('a part of a name cannot take its place by a slip, but another name can', async () => {
+  using machines = await started(1)
+  const [{ peer }] = machines
+  const edit = (ref, name) => machines.call(peer.dir.edit(ref, [{ put: 'part/file', content: ref }], { name }))
+  const { cid } = await edit((await machines.call(peer.add({ directory: [] }, { pin: false }))).cid, 'site')
+
+  await assert.rejects(edit('site/part', 'site'), { code: 'REQUEST_INVALID', message: /edit 'site' itself/ })
+  await assert.rejects(machines.set(`${cid}/nope`), { code: 'PATH_NOT_FOUND' })
+  await edit('site/part', 'site/draft')
+  await edit('site/draft', 'site')
+
+  const plain = await machines.call(peer.dag.putValue({}, { replaces: (await edit('site/', 'site')).cid }))
+  assert.equal((await machines.call(peer.status(plain.cid))).label, undefined)
+})
+
+test("new content is named although the owners of its pin's record do not answer", async (t) => {
+  using machines = await started()
+  const { pins } = machines[0].online.components
+  const unreached = Object.assign(new Error('too few machines answered'), { code: 'PINS_UNREACHED' })
+  t.mock.method(pins, 'requestsOf', () => Promise.reject(unreached), { times: 1 })
+
+  const { cid } = await machines.call(machines[0].peer.dag.putValue({}, { name: 'site' }))
+  assert.equal((await machines.call(machines[0].peer.status(cid))).label, 'name site')
 })

@@ -1,7 +1,10 @@
 // `dir edit` and `dir put`: change a directory by its CID, and pin the result. The original blocks stay as they are,
 // so a failed edit changes nothing. changes.ts validates the request, and edit-run.ts builds the new tree.
 import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '../../../api/dir.ts'
+import type { NameInfo } from '../../../api/names.ts'
+import { isName } from '../../../content/records/names.ts'
 import { counted } from '../../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
 import { requireRecords } from '../../node/membership.ts'
 import type { OnlineDeps } from '../../node/online.ts'
@@ -60,17 +63,34 @@ export class Dir {
     requireValidNaming(options)
 
     // An edit of a name's own content must not undo a write that comes in between.
-    const { name, ifVersion, signal } = options
-    const current =
-      ref === name ? await requireRecords(online.components).names.current(name, { ifVersion, signal }) : undefined
+    const current = await this.#ownContentOfName(ref, options)
+    const ifVersion = current?.version ?? options.ifVersion
 
-    const edited = await this.#pin(current?.value ?? ref, changes, {
-      ...options,
-      ifVersion: current?.version ?? ifVersion,
-    })
+    const edited = await this.#pin(current?.value ?? ref, changes, { ...options, ifVersion })
     if (options.offload) online.collectSoon()
 
     return edited
+  }
+
+  /** The name's value and version, if `ref` is the name that is to be set. Throws REQUEST_INVALID for a part of it. */
+  async #ownContentOfName(ref: string, { name, ifVersion, signal }: EditOptions): Promise<NameInfo | undefined> {
+    if (name === undefined) return undefined
+
+    const { names } = requireRecords(this.#deps.needOnline().components)
+    const edited = ref.normalize('NFC').replace(/\/+$/, '')
+    const named = name.normalize('NFC')
+    if (edited === named) return await names.current(name, { ifVersion, signal })
+    if (!edited.startsWith(`${named}/`)) return undefined
+
+    // A longer name, such as `site/draft`, is content of its own.
+    const isOtherName = isName(edited) && (await names.get(edited, { signal })).value !== null
+    if (isOtherName) return undefined
+
+    const part = edited.slice(named.length + 1)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `this would replace all of '${name}' by its part '${part}'; edit '${name}' itself, with paths that begin with '${part}/'`,
+    )
   }
 
   /** One lease lasts from the first read to the pin. */

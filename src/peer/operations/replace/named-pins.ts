@@ -14,7 +14,7 @@ import { codeOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import type { Random } from '../../../base/random.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
-import { newNameTag, tagsOfName } from '../../../content/pins/name-tags.ts'
+import { nameLabelPrefix, newNameTag, tagsOfName } from '../../../content/pins/name-tags.ts'
 import { targetsOf } from '../../../content/records/name-targets.ts'
 import { requireName, type SetOptions } from '../../../content/records/names.ts'
 import type { BlockWriter } from '../../../core/ports.ts'
@@ -65,6 +65,11 @@ export function requireValidNaming(options: WriteOptions & { pin?: boolean | und
   if (options.pin === false) throw refusal(`${option('name')} always pins the content`)
   if (options.expiresMs !== undefined)
     throw refusal(`content with ${option('name')} cannot expire: it is kept until the name changes`)
+}
+
+function unknownIfUnanswered(error: unknown): 'unknown' {
+  if (codeOf(error) !== 'PINS_UNREACHED') throw error
+  return 'unknown'
 }
 
 export class NamedPins {
@@ -206,11 +211,13 @@ export class NamedPins {
     const [old] = previous
 
     const [existing, replaced] = await Promise.all([
-      pins?.requestsOf(CID.parse(request.cid), { signal }),
+      pins?.requestsOf(CID.parse(request.cid), { signal }).catch(unknownIfUnanswered),
       old === undefined ? undefined : pins?.requestsOf(CID.parse(old), { signal }),
     ])
 
-    const defaultLabel = existing?.label === undefined ? `name ${name}` : undefined
+    // The result of an operation with `name` is most likely new, while a CID that is given may well be a user's pin.
+    const mayHaveLabel = existing === 'unknown' ? options.name === undefined : existing?.label !== undefined
+    const defaultLabel = mayHaveLabel ? undefined : nameLabelPrefix + name
     const pinOptions = { ...options, label: options.label ?? defaultLabel, replaces: old }
 
     const hasPreviousRequest = replaced !== undefined && tagsOfName(replaced.ids, name).length > 0

@@ -5,7 +5,7 @@
 import { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import { isOfAnyName } from '../../../content/pins/name-tags.ts'
+import { isOfAnyName, nameLabelPrefix } from '../../../content/pins/name-tags.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { counted } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -79,7 +79,8 @@ export class PinReplacements {
     // each other's pins cannot end both.
     const { ids: requests, isKeptByName, copies, label } = await this.#requestsOf(old, { signal })
     const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
-    const pinOptions = { ...options, label: options.label ?? label, ...(inheritsCopies && { copies }) }
+    const inheritedLabel = isKeptByName && label?.startsWith(nameLabelPrefix) ? undefined : label
+    const pinOptions = { ...options, label: options.label ?? inheritedLabel, ...(inheritsCopies && { copies }) }
     const result = await pin(pinOptions)
 
     const successor = CID.parse(result.cid)
