@@ -28,13 +28,13 @@ test(`names keep their content beside a member of ${commit}`, {
     return older.PeerProgram.start(ports, options)
   })
 
-  const failures = []
+  const failures = new Map()
   for (let seed = 1; seed <= seedCount; seed++) {
     const result = await runPeers('names', { peers, steps, seed })
-    if (result.findings.length > 0) failures.push([`seed ${seed}`, ...peerStoryOf(result)].join('\n'))
+    if (result.findings.length > 0) failures.set(seed, peerStoryOf(result).join('\n'))
     PeerProgram.start.mock.resetCalls()
   }
 
-  assert.equal(failures.join('\n\n'), '')
+  assert.equal(failures.size, 0, `the seeds ${[...failures.keys()]} fail\n${[...failures.values()][0]}`)
   assert.ok(olderStarts >= seedCount)
 })

@@ -88,6 +88,11 @@ export class NamesWorkload implements Workload {
     const strays = pins.filter(({ cid }) => !named.has(cid))
     const isExact = strays.length <= allowedCount && strays.every(({ label }) => label?.startsWith('name '))
     judged.check(checkers.exact, isExact, `${strays.map(({ cid }) => cid)} stay pinned; ${allowedCount} may`)
+    if (!isExact || strays.length === 0) return
+
+    // Such a pin may have had its only copy on the lost machine, which `status` reports until a user removes it.
+    for (const { cid } of strays) await peer.pinRemove(cid, { now: true })
+    for (const [disk] of lostDisks) this.#unfinished.delete(disk)
   }
 
   #write(writer: Peer, name: string): void {
