@@ -7,14 +7,15 @@ import type { CID } from 'multiformats/cid'
 import type { Added, AddOptions, GetOptions, Got } from '../../api/content.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { useFallback } from '../../base/failures.ts'
+import { keepFirstError, useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { addPath, addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
 import type { Tree } from '../../content/files/read/diff.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { profileNamed } from '../../content/files/unixfs/profiles.ts'
-import { type Cleared, clearEarlier, Obstacles } from '../../content/files/write/earlier.ts'
+import { type Cleared, clearEarlier, noteUnfinished, Obstacles } from '../../content/files/write/earlier.ts'
+import { FolderModes } from '../../content/files/write/folder-modes.ts'
 import { lastGetRow } from '../../content/files/write/folder-notes.ts'
 import { linksBesidesPieces } from '../../content/files/write/leaf-groups.ts'
 import { PlacedFiles } from '../../content/files/write/placed.ts'
@@ -274,15 +275,23 @@ async function writeDirectory(
   await table.write([lastGetRow(path, { ...lastGet, isDone: false })])
 
   const placed = new PlacedFiles()
-  const obstacles = new Obstacles({ reader, table, random }, { placed, signal })
+  const deps = { reader, table, random, pieces }
+  await using modes = new FolderModes(table)
+  const obstacles = new Obstacles(deps, { placed, modes, signal })
   const removeObstacle = remove ? (obstacle: string) => obstacles.remove(obstacle) : undefined
-  const written = await writeTo({ reader, random, pieces }, root, path, { ...options, placed, removeObstacle })
 
-  const directory = await reader.get(root, { signal })
-  const cleared = await clearEarlier({ reader, table, random }, directory, path, { placed, remove, signal })
-  await table.write([lastGetRow(path, { ...lastGet, isDone: true })])
+  try {
+    const written = await writeTo(deps, root, path, { ...options, placed, modes, removeObstacle })
 
-  return { ...written, ...cleared, removed: cleared.removed + obstacles.removed }
+    const directory = await reader.get(root, { signal })
+    const cleared = await clearEarlier(deps, directory, path, { placed, modes, remove, signal })
+    await table.write([lastGetRow(path, { ...lastGet, isDone: true })])
+
+    return { ...written, ...cleared, removed: cleared.removed + obstacles.removed }
+  } catch (error) {
+    await noteUnfinished(deps, placed).catch(keepFirstError)
+    throw error
+  }
 }
 
 /** Like `cp`: if the destination of a file is a directory, the file is written into it under its own name. */

@@ -1,8 +1,9 @@
 // `diffTrees` agrees with a comparison of two directories on the disk, and `get --since` with a fresh `get`. Both read
 // only what differs, and an update keeps whatever the user has added or changed.
 import assert from 'node:assert/strict'
-import { chmod, mkdir, readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import fs from 'node:fs'
+import { chmod, chown, mkdir, readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
@@ -15,6 +16,7 @@ import { addEntries } from '../../../src/content/files/add/add-entries.ts'
 import { diffTrees } from '../../../src/content/files/read/diff.ts'
 import { type Profile, unixfsV0, unixfsV1 } from '../../../src/content/files/unixfs/profiles.ts'
 import { directoryBlock, leafBlock, partOf } from '../../../src/content/files/unixfs/unixfs.ts'
+import { foldedName } from '../../../src/content/files/write/names.ts'
 import { temporaryPath } from '../../../src/content/files/write/temporary.ts'
 import { writeContent } from '../../../src/peer/operations/content.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
@@ -220,7 +222,7 @@ test('a change of only a mode or a time is found and applied, and the file stays
   await site.assertHas({})
 })
 
-test('an update keeps and reports what the user added or changed, and does the rest', async (context) => {
+test('an update keeps what the user added or changed, does the rest, and fails while any of it is in the way', async (context) => {
   const site = new Site(await temporaryFolder(context))
   const album = { folder: { a: file('a') } }
   const before = await site.add({
@@ -236,14 +238,28 @@ test('an update keeps and reports what the user added or changed, and does the r
   const mine = site.at('added', 'album/mine', 'changed', 'deleted', 'flat/mine', 'page')
   for (const path of mine) await writeFile(path, 'm')
 
-  const { removed, foreign } = await site.get(after, { since: before })
-  assert.deepEqual([removed, foreign.sort()], [2, [...mine, ...site.at('flat')].sort()])
+  const blockedAt = (...names: string[]) => ({
+    code: 'TARGET_EXISTS',
+    message: new RegExp(
+      `in the way at '${site
+        .at(...names)
+        .join("', '")
+        .replaceAll('\\', '\\\\')}';`,
+    ),
+  })
+  await assert.rejects(site.get(after, { since: before }), blockedAt('added', 'changed', 'flat', 'page'))
   const onlyMine = { folder: { mine: file('m') } }
   const kept = { deleted: file('m'), page: file('m'), album: onlyMine, flat: onlyMine, ok: file('2') }
   await site.assertHas({ ...kept, added: file('m'), changed: file('m') })
 
-  await site.get(after, { since: before, overwrite: true })
+  await assert.rejects(site.get(after, { since: before, overwrite: true }), blockedAt('flat', 'page'))
   await site.assertHas({ ...kept, added: file('2'), changed: file('2') })
+  await assert.rejects(site.get(before, { since: after }), /has not finished/)
+
+  for (const path of site.at('flat/mine', 'page')) await rm(path)
+  const { foreign } = await site.get(after, { since: before })
+  assert.deepEqual(foreign.sort(), site.at('album/mine', 'deleted'))
+  await site.assertHas({ ...kept, added: file('2'), changed: file('2'), flat: file('2'), page: album })
 })
 
 test('a file that the user edits during the update is not replaced', async (context) => {
@@ -294,9 +310,10 @@ test('an update neither writes nor deletes through a symbolic link or a name wit
     await symlink('../outside', path)
   }
 
-  const { foreign } = await site.get(after, { since: before, overwrite: true })
-  assert.deepEqual(foreign.sort(), site.at('d', 'gone'))
+  await assert.rejects(site.get(after, { since: before, overwrite: true }), /in the way at '[^']*d';/)
   assert.equal(await readFile(site.at('link/a')[0], 'utf8'), '2')
+  await rm(site.at('d')[0])
+  assert.deepEqual((await site.get(after, { since: before })).foreign, site.at('gone'))
 
   const leaf = leafBlock(tinyV1, Buffer.from('1'))
   const escaping = directoryBlock(tinyV1, [{ ...partOf(leaf, 1), name: '../outside/a' }])
@@ -358,4 +375,91 @@ test('an update refuses a directory that does not have the old version, and chan
   for (const path of site.at('a', 'b')) await writeFile(path, '2')
   await site.get(third, { since: second })
   await site.assertHas(folders[2])
+})
+
+test('an ordinary user can update the directories that a get made read-only, and no others', {
+  skip: !process.geteuid && 'this system has no modes',
+}, async (context) => {
+  const site = new Site(await temporaryFolder(context))
+  const version = (text: string, mode: number) => {
+    const inner = { folder: { a: file(text), [text]: file(text) } }
+    const prepare = async (path: string) => {
+      for (const name of ['d', `only-${text}`, '']) await chmod(join(path, name), name === 'd' ? mode : 0o555)
+    }
+    return site.add({ d: inner, [`only-${text}`]: inner }, { profile: tinyV0, prepare, preserveMode: true })
+  }
+  const modes = () => site.at('', 'd').map((path) => fs.statSync(path).mode & 0o777)
+  const isRoot = process.geteuid() === 0
+  if (isRoot) {
+    await chown(site.home, 65534, 65534)
+    process.seteuid(65534)
+  }
+
+  try {
+    const [first, second, open] = [await version('1', 0o555), await version('2', 0o555), await version('3', 0o755)]
+    await site.get(first, { preserveMode: true })
+    await site.get(second, { since: first, preserveMode: true })
+    assert.deepEqual(
+      [fs.readdirSync(site.at('d')[0]).sort(), modes()],
+      [
+        ['2', 'a'],
+        [0o555, 0o555],
+      ],
+    )
+
+    await assert.rejects(site.get(first), { code: 'TARGET_EXISTS' })
+    assert.deepEqual(modes(), [0o555, 0o555])
+    await site.get(first, { overwrite: true, delete: true })
+    assert.deepEqual(
+      [fs.readdirSync(site.mirror).sort(), modes()],
+      [
+        ['d', 'only-1'],
+        [0o555, 0o555],
+      ],
+    )
+
+    await site.get(open, { since: first, preserveMode: true })
+    assert.deepEqual(modes(), [0o555, 0o755])
+    await chmod(site.at('d')[0], 0o555)
+    await assert.rejects(site.get(first, { since: open }), { code: 'PERMISSION' })
+    assert.deepEqual(modes(), [0o555, 0o555])
+  } finally {
+    if (isRoot) process.seteuid(0)
+    for (const name of fs.readdirSync(site.home, { recursive: true })) await chmod(join(site.home, name), 0o755)
+  }
+})
+
+test('a full get that fails says how to go on, and what it wrote stays ours', async (context) => {
+  const site = new Site(await temporaryFolder(context))
+  const directory = { folder: { x: file('2') } }
+  const next = { b: directory, added: directory, link: { link: '2' } }
+  await site.get(await site.add({ b: file('1'), link: { link: '1' } }))
+  const after = await site.add(next)
+
+  // Links are written last.
+  await assert.rejects(site.get(after, { delete: true }), { code: 'TARGET_EXISTS', message: /--overwrite/ })
+  await site.assertHas({ ...next, link: { link: '1' } })
+  await site.get(after, { delete: true, overwrite: true })
+  await site.assertHas(next)
+  await site.get(await site.add({ b: file('3') }), { delete: true })
+  await site.assertHas({ b: file('3') })
+
+  await writeFile(site.at('added')[0], 'mine')
+  await assert.rejects(site.get(after, { delete: true }), /a file is in its place; it is your own.*move it away/)
+})
+
+test('where the disk ignores case, an update does not replace `a` with an added `A`', async (context) => {
+  const site = new Site(await temporaryFolder(context))
+  const before = await site.add({ a: file('1') })
+  const entries = ['a', 'A'].map((path, at) => ({ path, content: Readable.from([Buffer.from('1'.repeat(at + 1))]) }))
+  const after = (await addEntries({ writer: site.blocks }, Readable.from(entries), { profile: tinyV1 })).cid
+  await site.get(before)
+
+  const { lstat } = fs
+  context.mock.method(fs, 'lstat', (path: string, ...rest) => {
+    const stored = fs.readdirSync(dirname(path)).find((name) => foldedName(name) === foldedName(basename(path)))
+    lstat(join(dirname(path), stored ?? basename(path)), ...rest)
+  })
+  await assert.rejects(site.get(after, { since: before, overwrite: true }), { code: 'NAME_INVALID' })
+  await site.assertHas({ a: file('1') })
 })

@@ -9,7 +9,7 @@ import type { Random } from '../../../base/random.ts'
 import { codecs, matches } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
-import { diskError, FilesError } from '../errors.ts'
+import { FilesError } from '../errors.ts'
 import type { TreeEntry } from '../read/diff.ts'
 import { leavesOf } from '../read/read.ts'
 import type { Stats } from '../system/disk.ts'
@@ -64,7 +64,8 @@ export async function hasEntry(
 
 /** Throws TARGET_EXISTS or SPECIAL_FILE unless a file may take the place of what is there. */
 export async function requireOverwritable(path: string, stats: Stats, { overwrite = false }): Promise<void> {
-  if (stats.isDirectory()) throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a directory is in its place`)
+  if (stats.isDirectory())
+    throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a directory is in its place; move it away`)
   await requireReplaceable(path, stats)
   if (!overwrite)
     throw new FilesError(
@@ -98,9 +99,7 @@ export async function placeLink(path: string, target: Uint8Array, { overwrite = 
     const isIdentical = stats.isSymbolicLink() && Buffer.compare(await readLink(path), target) === 0
     if (isIdentical) return false
 
-    if (!stats.isDirectory()) await requireReplaceable(path, stats)
-    if (!overwrite || stats.isDirectory())
-      throw diskError(Object.assign(new Error(), { code: 'EEXIST' }), 'make the link', path)
+    await requireOverwritable(path, stats, { overwrite })
     await remove(path)
   }
 

@@ -3,6 +3,7 @@
 // user has added, changed or renamed are kept and reported. folder-notes.ts has the records, and their terms.
 import { basename, dirname } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
+import { keepFirstError } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Block } from '../../../core/block.ts'
@@ -10,6 +11,7 @@ import type { BlockReader, Table, TableOperation } from '../../../core/ports.ts'
 import { fileIoLimits } from '../limits.ts'
 import { linksIn } from '../read/list.ts'
 import { describe, type Mark, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
+import type { FolderModes } from './folder-modes.ts'
 import { directoryOfRow, hasNote, type MarkedFile, type MarksByName, marksIn, noteRows } from './folder-notes.ts'
 import { foldedName, joinNormalized } from './names.ts'
 import type { PlacedFiles } from './placed.ts'
@@ -25,6 +27,8 @@ export interface EarlierDeps {
 export interface EarlierOptions extends Abortable {
   /** The files that this `get` wrote, excluding those that it found already present or that have changed since. */
   placed: PlacedFiles
+  /** Opens the read-only directories of earlier gets. The caller restores their modes. */
+  modes?: FolderModes
   /** Remove the files that the content no longer has. If false, only the stored fingerprints are updated. */
   remove: boolean
 }
@@ -51,6 +55,14 @@ export async function clearEarlier(
   await run.end()
   const { removed, foreign } = run
   return { removed, foreign }
+}
+
+/** Call after `get` has failed. Records the files that it has written, and reads no block, as one may be missing. */
+export async function noteUnfinished(deps: EarlierDeps, placed: PlacedFiles): Promise<void> {
+  const run = new Clearing(deps, { placed, remove: false })
+  // A directory that cannot be read must not keep the others from being recorded.
+  for (const folder of placed.folders) await run.noteWritten(folder).catch(keepFirstError)
+  await run.save()
 }
 
 /** How many directories' marks `Obstacles` keeps decoded. Few directories are written at one time. */
@@ -123,6 +135,7 @@ class Clearing {
   async folder(path: string, directory: Block | undefined): Promise<boolean> {
     const { table } = this.#deps
     const earlierMarks = marksIn(table, path)
+    await this.#options.modes?.lift(path)
 
     const { contentNames, ownFiles } = await this.#handleContentEntries(path, directory, earlierMarks)
 
@@ -136,6 +149,21 @@ class Clearing {
 
     await this.#queueRows(noteRows(table, path, isGone ? undefined : [...ownFiles, ...obsoleteFiles]))
     return isGone
+  }
+
+  /** Updates the fingerprints of one directory from the disk alone. */
+  async noteWritten({ path, fresh }: { path: string; fresh: boolean }): Promise<void> {
+    const { table } = this.#deps
+    const earlierMarks = marksIn(table, path)
+
+    const ownFiles: MarkedFile[] = []
+    for (const { name } of (await readFolder(path)).entries) {
+      const current = await this.#markOf(joinNormalized(path, name))
+      if (current && this.#options.placed.isOwn(current, earlierMarks.get(name)))
+        ownFiles.push({ name, mark: current.mark })
+    }
+
+    if (fresh || ownFiles.length > 0) await this.#queueRows(noteRows(table, path, ownFiles))
   }
 
   /** Reads the marks of the files that the content has in a directory, and descends into its subdirectories. */

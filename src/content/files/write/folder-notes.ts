@@ -72,6 +72,17 @@ export function lastGetRow(path: string, lastGet: LastGet): TableOperation {
   return { put: lastGetKey(path), value: encode({ path, files: [], lastGet }) }
 }
 
+/** The mark of a directory to which `get` has given a mode that restricts its owner (folder-modes.ts). */
+export function modeMarkOf(table: Table, path: string): string | undefined {
+  const value = table.get(modeKey(path))
+  return value && decode(value).files[0]?.mark
+}
+
+export function modeRow(path: string, mark: string | undefined): TableOperation {
+  if (mark === undefined) return { delete: modeKey(path) }
+  return { put: modeKey(path), value: encode({ path, files: [{ name: '.', mark }], lastGet: undefined }) }
+}
+
 /** The directory that a row describes. */
 export function directoryOfRow(value: Uint8Array): string {
   return decode(value).path
@@ -85,6 +96,10 @@ function fileRowsIn(table: Table, path: string): Iterable<[string, Uint8Array]> 
 
 function lastGetKey(path: string): string {
   return `${keyOf(path)}:last`
+}
+
+function modeKey(path: string): string {
+  return `${keyOf(path)}:mode`
 }
 
 function keyOf(path: string): string {

@@ -9,6 +9,8 @@ export interface Place {
 }
 
 export class PlacedFiles {
+  /** The directories that this run has entered, each before its contents. `fresh`: it has also created it. */
+  readonly folders: { path: string; fresh: boolean }[] = []
   /** Only two numbers per file, since there may be millions. */
   readonly #changedMs = new Map<FileId, number>()
   /** For each file that this run has only given a mode or a time: its mark before that, by its mark afterwards. */

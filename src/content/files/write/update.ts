@@ -1,8 +1,10 @@
 // `get --since`: brings a directory that has an old version to a new one. Only the paths that differ between the two
 // are examined, and all others are trusted. A file is deleted or replaced only if it still equals the old version;
-// any other is the user's, and is kept and reported. Each path is judged by what is on the disk now, so an interrupted
-// update can be repeated. Symbolic links are never followed: a path is examined only below real directories.
+// any other is the user's, and is kept. If it is in the way of the new version, the update fails after it has written
+// all else. Each path is judged by what is on the disk now, so an unfinished update can be repeated.
+// Symbolic links are never followed: a path is examined only below real directories.
 import { basename, dirname } from 'node:path'
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { platform } from '../../../base/platform.ts'
@@ -11,12 +13,15 @@ import type { Table, TableOperation } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
 import { diffTrees, type Tree, type TreeChange, type TreeEntry } from '../read/diff.ts'
+import { linksIn } from '../read/list.ts'
 import { describe, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
 import { hasEntry } from './already-there.ts'
 import type { Cleared } from './earlier.ts'
+import { FolderModes } from './folder-modes.ts'
 import { fileRow, hasNote, lastGetRow, noteRows } from './folder-notes.ts'
-import { joinNormalized, requireEntryName } from './names.ts'
+import { NameChecks } from './name-checks.ts'
+import { foldedName, joinNormalized, requireEntryName } from './names.ts'
 import { requireOldVersion, type Versions } from './old-version.ts'
 import { PlacedFiles } from './placed.ts'
 import { type Selection, type WriteDeps, type WriteOptions, type Written, writeTo } from './write.ts'
@@ -25,6 +30,9 @@ export interface UpdateDeps extends Omit<WriteDeps, 'reader'> {
   /** See folder-notes.ts. */
   table: Table
 }
+
+/** How many blocked paths an error names. */
+const blockedNamedMax = 20
 
 /** What is on the disk at a changed path. `old` and `new` are files or links that equal that version. */
 type Found = 'nothing' | 'directory' | 'old' | 'new' | 'other'
@@ -51,7 +59,9 @@ export async function updateDirectory(
   const { signal } = options
 
   const { isResumed } = await requireOldVersion(table, versions, path, { signal })
-  const steps = await examine(versions, path, { signal })
+  await using modes = new FolderModes(table)
+  const steps = await examine(versions, path, { modes, signal })
+  await requireDistinctNames(after, steps, { top: path, checks: new NameChecks(deps.random), signal })
   await keepMovedContent(after, steps, { signal })
 
   const lastGet = { root: after.root, since: before.root }
@@ -63,7 +73,13 @@ export async function updateDirectory(
   try {
     await update.deleteOld()
     const only = { ...update.selection(path), removesLeftovers: isResumed }
-    const written = await writeTo({ ...deps, reader: after.reader }, after.root, path, { ...options, only, placed })
+    const written = await writeTo({ ...deps, reader: after.reader }, after.root, path, {
+      ...options,
+      only,
+      placed,
+      modes,
+    })
+    update.requireNoneBlocked()
 
     finished.push(lastGetRow(path, { ...lastGet, isDone: true }))
     return { ...written, removed: update.removed, foreign: update.foreign }
@@ -72,10 +88,15 @@ export async function updateDirectory(
   }
 }
 
-/** Compares each changed path with the disk, and changes nothing. A directory comes before its contents. */
-async function examine(versions: Versions, top: string, { signal }: Abortable): Promise<Step[]> {
+/** Compares each changed path with the disk, and lifts read-only modes on the way. A directory comes before its contents. */
+async function examine(
+  versions: Versions,
+  top: string,
+  { modes, signal }: Abortable & { modes: FolderModes },
+): Promise<Step[]> {
   const steps: Step[] = []
   const realDirectories = new Set([top])
+  await modes.lift(top)
 
   for await (const change of diffTrees(versions.before, versions.after, { withParents: true, signal })) {
     if (change.names.length === 0) continue
@@ -97,11 +118,37 @@ async function examine(versions: Versions, top: string, { signal }: Abortable): 
     else if (await equals(versions.before, change.before)) found = 'old'
     else if (await equals(versions.after, change.after)) found = 'new'
 
-    if (found === 'directory') realDirectories.add(path)
+    if (found === 'directory') {
+      realDirectories.add(path)
+      await modes.lift(path)
+    }
     steps.push({ ...change, path, found, mark })
   }
 
   return steps
+}
+
+/**
+ * Throws NAME_INVALID if what was found at an added path is another entry of the new version, as `a` is for `A` on some
+ * disks. `writeTo` compares only the names that it writes.
+ */
+async function requireDistinctNames(
+  { reader, root }: Tree,
+  steps: Step[],
+  { top, checks, signal }: Abortable & { top: string; checks: NameChecks },
+): Promise<void> {
+  const occupied = steps.filter(({ before, found }) => !before && found !== 'nothing')
+  const parents = new Set(occupied.map(({ path }) => dirname(path)))
+
+  for (const { path, after } of [{ path: top, after: { cid: root } }, ...steps]) {
+    if (!after || !parents.has(path)) continue
+
+    const seen = new Set<string>()
+    for await (const { name } of linksIn(reader, await reader.get(after.cid, { signal }), { signal })) {
+      if (seen.has(foldedName(name))) await checks.requireDistinct(path, name)
+      seen.add(foldedName(name))
+    }
+  }
 }
 
 /** `writeTo` reports a name that is too long for the disk, after it has written all else. */
@@ -174,6 +221,22 @@ class Update {
     const isReported = !this.#kept.has(path) && this.foreign.length < fileIoLimits.foreignFilesReportedMax
     if (isReported) this.foreign.push(path)
     this.#kept.add(path)
+  }
+
+  /** Throws TARGET_EXISTS if something of the user's has stayed where the new version has an entry. */
+  requireNoneBlocked(): void {
+    const blocked = this.#steps.filter(({ path, after }) => after && this.#kept.has(path))
+    if (blocked.length === 0) return
+
+    const named = blocked.slice(0, blockedNamedMax).map(({ path }) => `'${path}'`)
+    const others = blocked.length > named.length ? ` and ${blocked.length - named.length} more` : ''
+    const canReplace = blocked.some(({ found, after }) => found === 'other' && after!.type !== 'directory')
+    const alternative = canReplace ? `, or replace files by files with ${option('overwrite')}` : ''
+    throw new FilesError(
+      'TARGET_EXISTS',
+      `what you have added or changed is in the way at ${named.join(', ')}${others}; everything else was written. ` +
+        `Move it away and repeat${alternative}`,
+    )
   }
 
   /** What is left to write after `deleteOld`. */

@@ -9,6 +9,7 @@
 
 import { dirname, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { keepFirstError } from '../../../base/failures.ts'
@@ -39,6 +40,7 @@ import {
 import type { Link } from '../unixfs/dag-pb.ts'
 import { attributesOf, type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
 import { hasContent, placeLink, requireOverwritable } from './already-there.ts'
+import type { FolderModes } from './folder-modes.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
 import { NameChecks } from './name-checks.ts'
@@ -63,6 +65,8 @@ export interface WriteOptions extends Abortable, Reporting {
   limitAttributes?: ((attributes: Attributes, entry: EntryFacts) => Attributes) | undefined
   /** Collects every file and link that this run writes. */
   placed?: PlacedFiles
+  /** Opens the read-only directories of earlier runs. The caller restores their modes after a failure. */
+  modes?: FolderModes
   /** Is asked to remove what is at a path whose entry has another type. It may leave it. */
   removeObstacle?: ((path: string) => Promise<void>) | undefined
   /** Write only a part of the directory. */
@@ -217,12 +221,22 @@ class TreeWriter implements AsyncDisposable {
     await this.#smallFiles.place()
     for (const symlink of this.#symlinks) await this.#writeSymlink(symlink)
 
-    // Children before parents, because a parent's mode may deny access to its contents.
-    for (const { path, attributes } of this.#folderAttributes.reverse()) await setAttributes(path, attributes)
+    await this.#setFolderAttributes()
 
     this.#names.requireNoneSkipped()
     const { doneBytes, fileCount, keptCount } = this.#progress
     return { path, sizeBytes: doneBytes, files: fileCount, kept: keptCount }
+  }
+
+  async #setFolderAttributes(): Promise<void> {
+    const { modes } = this.#options
+    await modes?.restore()
+
+    // Children before parents, because a parent's mode may deny access to its contents.
+    for (const { path, attributes } of this.#folderAttributes.reverse()) {
+      await setAttributes(path, attributes)
+      if (attributes.mode !== undefined) await modes?.record(path, attributes.mode)
+    }
   }
 
   /** Starts writing the root's entries if it is a directory, and otherwise the root itself. */
@@ -308,7 +322,13 @@ class TreeWriter implements AsyncDisposable {
     if (!stats && (await makeFolder(path))) return true
 
     const obstacle = stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'
-    throw new FilesError('TARGET_EXISTS', `cannot create the directory '${path}': ${obstacle} is in its place`)
+    const remedy = this.#options.removeObstacle
+      ? 'it is your own, or you have changed it, so move it away and repeat'
+      : `if it is your own, move it away; if an earlier get wrote it, use ${option('delete')}`
+    throw new FilesError(
+      'TARGET_EXISTS',
+      `cannot create the directory '${path}': ${obstacle} is in its place; ${remedy}`,
+    )
   }
 
   /** What is at the path of an entry, once `removeObstacle` has dealt with anything of another type. */
@@ -356,6 +376,8 @@ class TreeWriter implements AsyncDisposable {
   }
 
   async #fillDirectory(directory: Block, path: string, { fresh }: Freshness): Promise<void> {
+    this.#options.placed?.folders.push({ path, fresh })
+    if (!fresh) await this.#options.modes?.lift(path)
     await this.#queueFolderAttributes(directory, path, { fresh })
 
     // Removing the leftover temporary files also lists the other names in the directory.
