@@ -103,6 +103,12 @@ function readValue(schema: Schema, value: unknown, name: string): unknown {
 
   const takesCid = alternativesOf(schema).some((alternative) => alternative['x-cid'])
   if (takesCid && isObject(value) && CID.asCID(value)) return cidFrom(value, name).toString()
+  if (takesCid && typeof value !== 'string') {
+    const wanted = containerSchemaOf(schema, [])
+      ? 'a string, a CID object or an array of them'
+      : 'a string or a CID object'
+    throw wrongArgument(name, wanted, value)
+  }
 
   return readScalar(schema, value, name)
 }

@@ -92,7 +92,8 @@ const consumed = new WeakSet<object>()
 /** Iterates over `value`. The signal aborts a read even if the source hangs. Throws REQUEST_INVALID. */
 export function itemsFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<unknown> {
   const protocol = [Symbol.asyncIterator, Symbol.iterator].find((name) => hasMethod(value, name))
-  if (!protocol || isChunk(value)) throw wrongArgument(what, 'iterable', value)
+  if (isChunk(value)) throw wrongArgument(what, 'an iterable of items, such as an array, and not text or bytes', value)
+  if (!protocol) throw wrongArgument(what, 'iterable', value)
 
   const source = value as Source
   const stream = nodeStreamIn(value)

@@ -4,9 +4,11 @@
 import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import { option } from '../../advice/option.ts'
 import type { Added, AddOptions, GetOptions, Got } from '../../api/content.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
 import { keepFirstError, useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { addPath, addStream } from '../../content/files/add/add.ts'
@@ -38,6 +40,7 @@ import type {
   Using,
 } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
+import { ExchangeError } from '../../network/exchange/errors.ts'
 import type { LastSupplier } from '../../network/exchange/last-supplier.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
@@ -161,11 +164,23 @@ export class OnlineContent implements Content {
 }
 
 /** The CID that a REF resolves to. A REF without a path needs no reads. */
-export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): Promise<CID> {
+export async function rootOf(content: BlockReader, ref: Ref, signal: AbortSignal): Promise<CID> {
   if (ref.path.length === 0) return ref.root
 
   const target = await resolvePath(content, ref, { signal })
   return target.cid
+}
+
+/** The version that `since` names. If one of its blocks is gone, the error says how to do without it. */
+export async function oldVersionOf(content: BlockReader, ref: Ref, signal: AbortSignal): Promise<Tree> {
+  const explain = (error: unknown): never => {
+    if (codeOf(error) !== 'NO_PROVIDERS') throw error
+    const why = `the old version ${ref.root} is not available; get all of the content, without ${option('since')}`
+    throw new ExchangeError('NO_PROVIDERS', why, { retryable: true, cause: error })
+  }
+
+  const reader: BlockReader = { get: (cid, options) => content.get(cid, options).catch(explain) }
+  return { reader, root: await rootOf(reader, ref, signal) }
 }
 
 /** A path of this machine, a stream, or a directory in memory. */

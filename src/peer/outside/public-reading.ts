@@ -40,9 +40,11 @@ export async function readAsAsked<T>(
     return await reading.run(ref, reason, options, work)
   } catch (error) {
     const mayBeOutside = isPrivate && !options.isByKey && codeOf(error) === 'NO_PROVIDERS' && almostCid.test(ref)
-    if (!mayBeOutside) throw error
+    const hint = `; with ${option('public')}, the open network is asked instead`
+    // One read may run inside another, as that of `since` does.
+    if (!mayBeOutside || sentenceOf(error).endsWith(hint)) throw error
 
-    const why = `${sentenceOf(error)}; with ${option('public')}, the open network is asked instead`
+    const why = sentenceOf(error) + hint
     throw new ExchangeError('NO_PROVIDERS', why, { retryable: true, cause: error })
   }
 }

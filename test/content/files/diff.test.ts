@@ -18,7 +18,7 @@ import { type Profile, unixfsV0, unixfsV1 } from '../../../src/content/files/uni
 import { directoryBlock, leafBlock, partOf } from '../../../src/content/files/unixfs/unixfs.ts'
 import { foldedName } from '../../../src/content/files/write/names.ts'
 import { temporaryPath } from '../../../src/content/files/write/temporary.ts'
-import { writeContent } from '../../../src/peer/operations/content.ts'
+import { oldVersionOf, writeContent } from '../../../src/peer/operations/content.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { makeTree, readTree, type Tree, temporaryFolder, tinyV0, tinyV1 } from './trees.ts'
@@ -462,4 +462,16 @@ test('where the disk ignores case, an update does not replace `a` with an added 
   })
   await assert.rejects(site.get(after, { since: before, overwrite: true }), { code: 'NAME_INVALID' })
   await site.assertHas({ a: file('1') })
+})
+
+test('an update whose old version is gone says to do without it', async (context) => {
+  const site = new Site(await temporaryFolder(context))
+  const root = await site.add({ a: file('1') })
+  await site.get(root)
+
+  const gone = { get: () => Promise.reject(Object.assign(new Error('no peer'), { code: 'NO_PROVIDERS' })) }
+  const before = await oldVersionOf(gone, { root, path: [] }, context.signal)
+  const expected = { code: 'NO_PROVIDERS', message: /old version \w+ is not available; .* without --since/ }
+  await assert.rejects(site.get(await site.add({}), { before }), expected)
+  await assert.rejects(oldVersionOf(gone, { root, path: ['a'] }, context.signal), expected)
 })

@@ -61,5 +61,7 @@ test('an error names the property that is wrong', async () => {
     message: /^cid must be a valid CID/,
   })
   await assert.rejects(peer.folders.uploadFinish('f', [file, { ...file, size: -1 }]), /files\[1\]\.size must be >= 0/)
-  await assert.rejects(peer.dag.put(1, { replaces: 1 }), /replaces must be string/)
+  await assert.rejects(peer.dag.put(1, { replaces: 1 }), /replaces must be a string or a CID object/)
+  await assert.rejects(Array.fromAsync(peer.diff(cid, 5)), /new must be a string or a CID object \(got number\)/)
+  for (const whole of ['abc', new Uint8Array(3)]) await assert.rejects(peer.dag.putAll(whole), /not text or bytes/)
 })

@@ -30,7 +30,7 @@ import { requireNoMount } from '../../mounts/places.ts'
 import { readAsAsked } from '../../outside/public-reading.ts'
 import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
-import { rootOf, type Source, writeContent } from '../content.ts'
+import { oldVersionOf, type Source, writeContent } from '../content.ts'
 import { diffRefs, resolveOlder } from '../diff.ts'
 import { attributesOfRef } from '../folders/folders.ts'
 import { collectGarbage } from '../gc.ts'
@@ -129,7 +129,7 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
     const oldOptions = { ...older, public: options.public, signal }
 
     return await readAsAsked(deps, since, 'get', oldOptions, async (oldContent, oldRef) => {
-      const before = { reader: oldContent, root: await rootOf(oldContent, oldRef, signal) }
+      const before = await oldVersionOf(oldContent, oldRef, signal)
       return await writeContent(content, resolved, writeDeps, { ...writeOptions, before })
     })
   })
