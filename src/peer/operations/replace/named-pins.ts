@@ -29,7 +29,7 @@ import type { KeyOptions } from '../reading.ts'
 import { type NameWrite, nameWriteRows } from './jobs.ts'
 import { NameRelease } from './name-release.ts'
 import { type Obstacle, obstacleOf, Retries } from './retries.ts'
-import { nameInTheWay, type SuccessorDeps, waitBriefly } from './successor.ts'
+import { nameInTheWay, type SuccessorDeps, statusIfPinned, waitBriefly } from './successor.ts'
 
 interface NamingOptions {
   name?: string | undefined
@@ -266,10 +266,10 @@ export class NamedPins {
   }
 
   async #isReleased(root: CID, options: Abortable): Promise<boolean> {
-    const isRemoved = await clusterPins(this.#deps.pinning())
-      ?.isRemoved(root, options)
-      .catch(logged(this.#deps.log, 'read a pin', options.signal))
-    return isRemoved === true
+    return await statusIfPinned(this.#deps, root, options).then(
+      (status) => status === undefined,
+      () => false,
+    )
   }
 
   /** Makes the caller's own attempt. If that fails, the job stays for the background. */
