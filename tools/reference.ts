@@ -74,7 +74,9 @@ function commandSection(command: Command, described: DescribedFlags): string[] {
   })
   const usage = [pathOf(command), ...args].join(' ')
 
-  return [`### ${usage}`, sentenceOf(command.description()), flagList(command, described)]
+  const aliases = command.aliases().map((alias) => ` \`${alias}\` is another name for it.`)
+
+  return [`### ${usage}`, sentenceOf(command.description()) + aliases.join(''), flagList(command, described)]
 }
 
 function sentenceOf(text: string): string {

@@ -188,6 +188,7 @@ export const contentOperations = {
     options: {
       offset: optional(quantity('size', 'bytes to skip')),
       length: optional(quantity('size', 'maximum number of bytes to return')),
+      password: optional(text('with the ticket of a file in place of the REF: its password')),
     },
     gives: 'bytes',
   }),

@@ -5,7 +5,7 @@ import { type CidText, cidText, count, list, object, optional, type TypeOf, text
 /** The most paths of one kind that a result names. */
 export const namedPathsMax = 100
 
-const paths = (description: string) =>
+export const paths = (description: string) =>
   object(
     {
       count: count('a directory counts as one'),

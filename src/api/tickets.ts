@@ -1,12 +1,45 @@
 // Operations with tickets, which give another person's potluck one file or directory and nothing else. `get` fetches a
 // ticket, and `link` makes a lasting one.
-import { contents, leftOut } from './contents.ts'
+import { contents, leftOut, paths } from './contents.ts'
 import { reaches } from './links.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { count, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
+import {
+  count,
+  flag,
+  list,
+  nullable,
+  type ObjectOf,
+  object,
+  optional,
+  path,
+  quantity,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 const source = path("a file or directory on the peer's machine")
 const ignored = count("files and directories left out because a shared folder ignores them, or they are potluck's own")
+
+const sendEvent = {
+  guest: optional(
+    object(
+      {
+        number: count('counts the guests of this call, from 1'),
+        state: word(
+          ['connected', 'receiving', 'delivered', 'incomplete', 'left', 'unconfirmed'],
+          'the last four end a visit; a guest before 0.7.0 ends as `unconfirmed`',
+        ),
+        doneBytes: count(),
+        withheld: optional(count('entries that it lacks, because they have changed here or cannot be read')),
+        refused: optional(count('entries that it lacks, because its disk refused them')),
+      },
+      'with `reports`, in a later result: news of a guest',
+    ),
+  ),
+  changed: optional(text('with `reports`, in a later result: a file that guests cannot get any more')),
+}
+export type SendEvent = ObjectOf<typeof sendEvent>
 
 const sent = object({
   ticket: text('lets anybody who has it fetch this content'),
@@ -16,8 +49,10 @@ const sent = object({
   ignored,
   skipped: count('sockets, pipes, devices, and entries whose names are not UTF-8'),
   contents: optional(contents),
+  unreadable: optional(paths('left out because they could not be read, or kept changing')),
   opens: word(reaches, 'from where the ticket works: this machine, its local network or anywhere'),
   note: text('the same for people, with what was tested'),
+  ...sendEvent,
 })
 export type Sent = TypeOf<typeof sent>
 
@@ -43,10 +78,15 @@ export type FollowInfo = TypeOf<typeof follow>
 export const ticketOperations = {
   send: operation({
     path: 'send',
-    summary: 'Give a ticket for a path, and serve it until the call ends; nothing is stored, pinned or replicated',
+    summary: 'Give a ticket for a path or the body of the request, and serve it until the call ends; nothing is pinned',
     allows: 'write',
-    positional: positional<[path: string]>({ path: source }),
+    positional: positional<[path: string | AsyncIterable<Uint8Array>]>({ path: source }),
+    body: 'path',
     options: {
+      also: optional(list(source, 'further paths; all arrive as the entries of one directory')),
+      name: optional(text('the name under which it arrives; default: its own, `files` or `stdin`')),
+      once: optional(flag('end when the first guest has all that can be given')),
+      reports: optional(flag('yield a further result for each event: see `guest` and `changed`')),
       expiresMs: optional(quantity('future', 'when the ticket and the call end, milliseconds since 1970')),
       password: optional(text('password that guests must give')),
     },

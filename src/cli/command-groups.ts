@@ -9,7 +9,7 @@ type Groups = Record<string, Record<string, string>>
 const programGroups: Groups = {
   'Storing and fetching content': {
     add: 'store files and print their content addresses (CIDs)',
-    get: 'fetch a file or directory to disk',
+    get: 'fetch a file or directory to disk (also: receive)',
     cat: 'write a file to stdout',
     ls: 'list a directory',
     diff: 'list the paths that differ between two versions',
@@ -45,7 +45,7 @@ const programGroups: Groups = {
     secret: 'print the secret for a new cluster of servers',
   },
   'Sharing with other people': {
-    send: 'send files to another person, who runs get',
+    send: 'send files to another person, who runs receive',
     follow: 'list or stop the directories that follow a ticket',
     link: 'share or receive files through a URL or a ticket',
     publish: 'serve content to the open IPFS network',

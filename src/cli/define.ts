@@ -14,6 +14,8 @@ export type Action = (context: Context, args: string[], flags: Record<string, un
 
 export interface CommandDoc {
   name: string
+  /** Another name for the command. */
+  alias?: string
   /** Arguments in commander's syntax: `<ref>`, `[key]`, `<path...>`. */
   args?: string
   summary: string
@@ -39,6 +41,7 @@ or credentials), 124 timed out, 130 interrupted`
 /** Registers a command from its declaration, and adds the examples and exit codes to its help. */
 export function define(parent: Command, doc: CommandDoc): void {
   const command = parent.command(doc.args ? `${doc.name} ${doc.args}` : doc.name).description(doc.summary)
+  if (doc.alias) command.alias(doc.alias)
   for (const [flag, explain, how] of doc.flags ?? []) {
     if (how === 'repeats') command.option(flag, explain, (value: string, all: string[] = []) => [...all, value])
     else command.option(flag, explain)

@@ -6,6 +6,7 @@ import * as commands from '../advice/commands.ts'
 import { stayAwake } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
+import { hasTicket } from '../core/input/pasted-message.ts'
 import { describeError, exitCodes } from '../peer/home/errors.ts'
 import { version } from '../peer/home/version.ts'
 import { groupCommands } from './command-groups.ts'
@@ -104,13 +105,15 @@ export function program(): Command {
   for (const register of registers) register(root)
 
   groupCommands(root)
-  root.configureOutput({ outputError: (text, write) => write(folderCommandError(root) ?? text) })
+  root.configureOutput({ outputError: (text, write) => write(omittedCommandError(root) ?? text) })
   return root
 }
 
-/** Returns the usage error for a subcommand of `folder` that was typed without `folder`, such as `potluck share`. */
-function folderCommandError(root: Command): string | undefined {
+/** Returns the usage error for a bare ticket, or a subcommand of `folder` without `folder`, such as `potluck share`. */
+function omittedCommandError(root: Command): string | undefined {
   const [typed = ''] = root.args
+  if (hasTicket(typed)) return `error: a ticket is not a command\n(Did you mean '${commands.get('TICKET')}'?)\n`
+
   const hasTyped = (parent: Command) => parent.commands.some((command) => command.name() === typed)
   const folder = root.commands.find((command) => command.name() === 'folder')!
   if (hasTyped(root) || !hasTyped(folder)) return undefined

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { isRendezvous } from '../../src/core/rendezvous.ts'
 import { decodeGuestTicket } from '../../src/network/p2p/door/ticket.ts'
@@ -85,4 +86,20 @@ test('a command follows without a peer, until `follow rm`', async () => {
   )
   await program.run(home, ['follow', 'rm', path])
   assert.deepEqual(await following.exit, [0, null])
+})
+
+test('a pipe goes through `send --once` and `receive`, whose ticket comes from stdin', async () => {
+  const sender = program.spawn(['--home', noHome, 'send', '-', '--once', ...loopback])
+  const receiver = program.spawn(['--home', noHome, 'receive', '-', '-o', '-'])
+  const ends = [sender, receiver].map((child) => once(child, 'exit'))
+  sender.stdout.pipe(receiver.stdin)
+  sender.stdin.end('through the pipe')
+
+  const [received, said] = await Promise.all([text(receiver.stdout), text(sender.stderr)])
+  assert.equal(received, 'through the pipe')
+  assert.match(said, /guest 1 has connected\n.*guest 1 has received everything\n/s)
+  assert.deepEqual(
+    (await Promise.all(ends)).map(([code]) => code),
+    [0, 0],
+  )
 })

@@ -159,7 +159,7 @@ export function commandNames(sources: Source[]): string[] {
     const [first, second] = call.arguments as SyntaxNode[]
     if (nameOf((call.callee as SyntaxNode).property) === 'command') return [nameOf(first)?.split(' ')[0] ?? '']
     if (nameOf(call.callee) !== 'define' || second?.type !== 'ObjectExpression') return []
-    const name = (second.properties as SyntaxNode[]).find((property) => nameOf(property.key) === 'name')
-    return [nameOf(name?.value) ?? '']
+    const names = (second.properties as SyntaxNode[]).filter(({ key }) => ['name', 'alias'].includes(nameOf(key) ?? ''))
+    return names.map(({ value }) => nameOf(value) ?? '')
   })
 }

@@ -42,6 +42,11 @@ export function specialLines({ special }: LeftOut): string[] {
   return pathLines(special, `left out: ${text}`)
 }
 
+export function unreadableLines(paths: Paths | undefined): string[] {
+  if (!paths) return []
+  return pathLines(paths, `left out: ${counted(paths.count, 'path')} that could not be read, or kept changing`)
+}
+
 export function leftOutLines(leftOut: LeftOut): string[] {
   const { hidden } = leftOut
 

@@ -1,38 +1,46 @@
 // `potluck get TICKET`. A ticket lets another person's potluck, a *guest*, use one link. The command is the guest
 // itself, so it needs no peer. Only following (keeping the directory current) is passed to a running one.
-import { resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { GetOptions } from '../../api/content.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { countingLog } from '../../base/failures.ts'
 import { silentLog } from '../../base/log.ts'
 import { nodesIn } from '../../core/rendezvous.ts'
+import { formatSize } from '../../core/units.ts'
 import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { Follows } from '../../peer/tickets/follow/follows.ts'
 import { getByTicket } from '../../peer/tickets/guest/get.ts'
+import { streamByTicket } from '../../peer/tickets/guest/stream.ts'
 import { type GuestDeps, guestDepsOf } from '../../peer/tickets/guest/visit.ts'
-import { passwordFlag } from '../ask.ts'
+import { askLine, passwordFlag } from '../ask.ts'
+import { askTicket } from '../ask-ticket.ts'
 import type { Context } from '../context.ts'
+import { escapeControls, oneLine } from '../output.ts'
 import { maxSizeOf } from '../pin-text.ts'
-import { targetAt } from '../target.ts'
+import { targetAt, writeToStream } from '../target.ts'
 import { reportGot } from './got-text.ts'
 
-export async function getTicket(context: Context, ticket: string, flags: Record<string, unknown>): Promise<void> {
+/** `given` is the ticket, or '-' for stdin. */
+export async function getTicket(context: Context, given: string, flags: Record<string, unknown>): Promise<void> {
   const { output, signal } = context
+  const isStdinTaken = given === '-'
+  const ticket = isStdinTaken ? await askTicket(signal) : given
   if (nodesIn(decodeGuestTicket(ticket).addresses))
     output.say("this ticket may lead through a rendezvous, whose nodes then see this machine's IP address")
 
   const path = flags.output as string | undefined
-  const isStream = path !== undefined && (await targetAt(path)) !== 'place'
-  if (isStream) throw new NodeError('REQUEST_INVALID', 'a ticket needs a file or directory as output')
+  const target = path === undefined ? 'place' : await targetAt(path)
+  if (target !== 'place' && (flags.follow || flags.maxSize !== undefined))
+    throw new NodeError('REQUEST_INVALID', '--follow and --max-size need a file or directory as output')
 
   const options = {
     output: path && resolve(path),
     overwrite: flags.overwrite === true,
     delete: flags.delete === true,
-    password: await passwordFlag(flags, signal),
+    password: await passwordFlag(flags, signal, { isStdinTaken }),
     ...maxSizeOf(flags),
     signal,
     onProgress: output.progress,
@@ -41,8 +49,30 @@ export async function getTicket(context: Context, ticket: string, flags: Record<
   await context.requireOwner()
   countBuffersAsHeap()
   const deps = await guestDepsOf(context.home)
-  if (flags.follow) await follow(context, deps, ticket, options)
-  else await reportGot(output, await getByTicket(deps, ticket, options))
+  if (flags.follow) return await follow(context, deps, ticket, options)
+
+  if (target !== 'place') {
+    const size = await writeToStream(output, { path: path!, target }, streamByTicket(deps, ticket, options))
+    return output.say(`${path}  ${formatSize(size)}`)
+  }
+
+  const goesInside = (inside: string) => askWhere(context, inside)
+  const got = await getByTicket(deps, ticket, { ...options, goesInside }).finally(() => {
+    if (signal.aborted && process.stderr.isTTY) output.say('what has arrived is kept; run the same command to resume')
+  })
+  await reportGot(output, got, { isFromSender: true })
+}
+
+/** Without a terminal, the output is the directory itself, as scripts expect. */
+async function askWhere({ output, signal }: Context, inside: string): Promise<boolean> {
+  const directory = oneLine(dirname(inside))
+  if (!process.stdin.isTTY || !process.stderr.isTTY) {
+    output.say(`the sender's files are put beside those that ${directory} has already`)
+    return false
+  }
+
+  const question = `${directory} has other files. Put the sender's into ${oneLine(inside)}? [Y/n] `
+  return !/^n/i.test((await askLine(escapeControls(question), signal)).trim())
 }
 
 /**

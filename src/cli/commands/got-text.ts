@@ -3,19 +3,20 @@ import type { Got } from '../../api/content.ts'
 import { counted, formatSize, formatTime } from '../../core/units.ts'
 import { type Output, oneLine } from '../output.ts'
 
-export async function reportGot(output: Output, got: Got): Promise<void> {
-  await output.result(got, gotText(got))
+export async function reportGot(output: Output, got: Got, { isFromSender = false } = {}): Promise<void> {
+  await output.result(got, gotText(got, { isFromSender }))
 
   if (got.removed) output.say(`${counted(got.removed, 'file')} removed that the source no longer has`)
   if (got.foreign?.length) output.say(foreignText(got.foreign))
   for (const path of got.setAside ?? []) output.say(`your version was kept as ${oneLine(path)}`)
 }
 
-function gotText(got: Got): string {
+function gotText(got: Got, { isFromSender }: { isFromSender: boolean }): string {
   const sources = Object.keys(got.sources).length
   const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
   const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
-  const from = sources === 0 ? 'already stored on this machine' : `${part}from ${counted(sources, 'peer')}`
+  const source = isFromSender ? 'the sender' : counted(sources, 'peer')
+  const from = sources === 0 ? 'already stored on this machine' : `${part}from ${source}`
   const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
 
   return `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}`

@@ -27,8 +27,10 @@ export const registerRead: Register = (parent) => {
 const registerGet: Register = (parent) =>
   define(parent, {
     name: 'get',
+    alias: 'receive',
     args: '<ref...>',
-    summary: 'fetch and verify a file or directory, by REF or ticket, and write it to disk; run it again to resume',
+    summary:
+      "fetch and verify a file or directory, by REF or ticket ('-' reads one from stdin); run it again to resume",
     flags: [
       ['-o, --output <path>', "output path; '-' is stdout (default: the last segment of REF)"],
       ['--overwrite', 'replace existing files whose content differs'],
@@ -41,7 +43,7 @@ const registerGet: Register = (parent) =>
       ['--preserve-mtime', "restore the modification times stored by 'add --preserve-mtime'"],
       maxSizeFlag,
       publicFlag,
-      ['--password', 'with a ticket: read its password from a prompt or the first line of piped stdin'],
+      ['--password', 'with a ticket: read its password from a prompt, or the first line of stdin if that is free'],
       ['--follow', 'with a ticket: keep the directory current; without a running peer, until interrupted'],
     ],
     examples: [
@@ -51,13 +53,14 @@ const registerGet: Register = (parent) =>
       'potluck get team/site -o /srv/site --since bafy…             the same, at the cost of the change',
       'potluck get /ipns/k51…/2024',
       'potluck get potluckticket1-…                                 what another person has sent',
+      'potluck receive - -o - < ticket.txt | tar x                  a ticket from stdin, its file to stdout',
     ],
     action: get,
   })
 
 async function get(context: Context, words: string[], flags: Record<string, unknown>): Promise<void> {
   const ref = refIn(words)
-  if (isForGuest(ref, flags)) {
+  if (ref === '-' || isForGuest(ref, flags)) {
     if (flags.since !== undefined) throw new NodeError('REQUEST_INVALID', sinceWithTicket)
 
     const { getTicket } = await import('./get-ticket.ts')

@@ -1,8 +1,9 @@
-// `potluck send`, which gives another person a ticket or uploads with theirs, and `potluck follow`.
+// `potluck send`, which gives another person a ticket, and reports what becomes of it. send-to.ts uploads with
+// another person's ticket instead.
 
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
-import type { FollowInfo, Sent } from '../../api/tickets.ts'
+import type { Sent } from '../../api/tickets.ts'
 import { disclosureOf } from '../../core/rendezvous.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { type Config, parseSetting } from '../../peer/home/config.ts'
@@ -10,49 +11,60 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { passwordFlag } from '../ask.ts'
 import type { Context } from '../context.ts'
-import { define, onReadingPeer, type Register } from '../define.ts'
+import { define, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
-import { hiddenLines, ignoredLines, specialLines } from './contents-text.ts'
+import { hiddenLines, ignoredLines, specialLines, unreadableLines } from './contents-text.ts'
+import { registerFollow } from './follow.ts'
+import { sendTo } from './send-to.ts'
 
 type Flags = Record<string, unknown>
 
+const stdinPaths = ['-', '/dev/stdin']
+
 const importStandalone = () => import('../../peer/tickets/standalone.ts')
-const refusedListedMax = 5
 
 export const registerSend: Register = (parent) => {
   define(parent, {
     name: 'send',
-    args: '<path>',
+    args: '<path...>',
     summary:
-      'print a ticket for a file or directory, and serve it until interrupted; works with or without a running peer',
+      "print a ticket for files or directories, and serve it until interrupted; '-' is stdin; it needs no running peer",
     flags: [
       ['--to <ticket>', "add the files, without their directories, to the folder of an upload link's ticket"],
+      ['--once', 'stop when the first guest has everything'],
+      ['--name <name>', "the name under which it arrives (default: its own; 'files' for several; 'stdin')"],
       ['--expires <time>', 'stop after a duration or on a date, such as 2h'],
       [
         '--password',
-        'require a password, or with --to give one; it is read from a prompt or the first line of piped stdin',
+        'require a password, or with --to give one; it is read from a prompt, or the first line of stdin if that is free',
       ],
       ['--listen <multiaddr>', 'without a running peer: the address to listen on (default: a free port)', 'repeats'],
       ['--rendezvous <nodes>', 'without a running peer: off, public or HOST:PORT,... (default: the setting)'],
     ],
     examples: [
-      'potluck send ~/project',
+      'potluck send ~/project --once',
+      'potluck send *.jpg',
+      'tar c . | potluck send - --name project.tar',
       'potluck send talk.mp4 --expires 2h --password',
       'potluck send party/ --to potluckticket1-…',
     ],
-    action(context, [path = ''], flags) {
-      if (path === '') throw new NodeError('REQUEST_INVALID', 'the path to send is empty')
+    action(context, paths, flags) {
+      if (paths.includes('')) throw new NodeError('REQUEST_INVALID', 'the path to send is empty')
 
-      const run = flags.to === undefined ? send : upload
-      return run(context, resolve(path), flags)
+      const given = paths.map((path) => (stdinPaths.includes(path) ? '-' : path))
+      if (given.length > 1 && given.includes('-'))
+        throw new NodeError('REQUEST_INVALID', 'stdin cannot be sent together with paths')
+
+      const run = flags.to === undefined ? send : sendTo
+      return run(context, given, flags)
     },
   })
 
   registerFollow(parent)
 }
 
-async function send(context: Context, path: string, flags: Flags): Promise<void> {
+async function send(context: Context, paths: string[], flags: Flags): Promise<void> {
   const { output, signal } = context
   const givenSettings = (['listen', 'rendezvous'] as const).filter((key) => flags[key] !== undefined)
   const settings: Partial<Config> = Object.fromEntries(
@@ -69,23 +81,65 @@ async function send(context: Context, path: string, flags: Flags): Promise<void>
   if (settings.rendezvous && settings.rendezvous !== 'off')
     output.say(`with the rendezvous, ${disclosureOf(settings.rendezvous)}`)
 
+  const isStdinTaken = paths[0] === '-'
+  const [path, ...also] = paths.map((given) => resolve(given))
+  const source = isStdinTaken ? process.stdin : path!
   const options = {
+    ...(also.length > 0 && { also }),
+    name: flags.name as string | undefined,
+    once: flags.once as true | undefined,
+    reports: true,
     expiresMs: expiresFlag(output, flags.expires),
-    password: await passwordFlag(flags, signal),
+    password: await passwordFlag(flags, signal, { isStdinTaken }),
     signal,
     onProgress: output.progress,
   }
 
   countBuffersAsHeap()
   const sending = peer
-    ? peer.send(path, options)
-    : (await importStandalone()).sendAlone(context.home, path, settings, options)
-  for await (const sent of sending) await reportSent(output, sent)
+    ? peer.send(source, options)
+    : (await importStandalone()).sendAlone(context.home, source, settings, options)
 
+  let isDelivered = false
+  for await (const sent of sending) {
+    if (sent.guest) reportGuest(output, sent.guest, sent)
+    else if (sent.changed)
+      output.warn(`'${oneLine(sent.changed)}' has changed or is unreadable, so guests cannot get it`)
+    else await reportSent(output, sent, options)
+
+    isDelivered ||= sent.guest?.state === 'delivered'
+  }
+
+  if (options.once && !isDelivered)
+    throw new NodeError('LINK_ENDED', 'the ticket has ended before a guest got everything')
   output.say('the ticket has ended')
 }
 
-async function reportSent(output: Output, sent: Sent): Promise<void> {
+function reportGuest(output: Output, guest: NonNullable<Sent['guest']>, { size }: Sent): void {
+  const { state, withheld = 0, refused = 0 } = guest
+  const who = `guest ${guest.number}`
+  const done = Math.min(guest.doneBytes, size)
+  if (state === 'receiving') {
+    output.progress({ phase: 'copying', done, total: size, unit: 'bytes', note: `to ${who}` })
+    return
+  }
+
+  const lacks = []
+  if (withheld > 0) lacks.push(`${withheld} changed or unreadable here`)
+  if (refused > 0) lacks.push(`${refused} refused by its disk`)
+
+  const part = `${formatSize(done)} of ${formatSize(size)}`
+  const sentences = {
+    connected: `${who} has connected`,
+    delivered: `${who} has received everything`,
+    incomplete: `${who} has received all but ${counted(withheld + refused, 'entry', 'entries')}: ${lacks.join(', ')}`,
+    left: `${who} has left with ${part}; the same command resumes there`,
+    unconfirmed: `${who} has left after ${part}; its potluck is too old to confirm a delivery`,
+  }
+  output.say(sentences[state])
+}
+
+async function reportSent(output: Output, sent: Sent, { once }: { once: boolean | undefined }): Promise<void> {
   await output.result(sent, sent.ticket, sent.ticket)
 
   const { contents } = sent
@@ -94,63 +148,10 @@ async function reportSent(output: Output, sent: Sent): Promise<void> {
     // The user cannot expect these to be missing, so `--quiet` does not hide them.
     for (const line of specialLines(contents.leftOut)) output.warn(line)
   }
+  for (const line of unreadableLines(sent.unreadable)) output.warn(line)
+
   output.say(sent.note)
   output.say(
-    `sending ${counted(sent.files, 'file')}, ${formatSize(sent.size)}, until interrupted; the other person runs '${commands.get('TICKET')}'`,
+    `sending ${counted(sent.files, 'file')}, ${formatSize(sent.size)}, until ${once ? 'it is delivered' : 'interrupted'}; the other person runs '${commands.get('TICKET')}'`,
   )
-}
-
-async function upload(context: Context, path: string, flags: Flags): Promise<void> {
-  const { output, signal } = context
-  const unused = ['expires', 'listen', 'rendezvous'].find((key) => flags[key] !== undefined)
-  if (unused) throw new NodeError('REQUEST_INVALID', `--${unused} cannot be used with --to`)
-
-  const ticket = String(flags.to)
-  const options = { password: await passwordFlag(flags, signal), signal, onProgress: output.progress }
-  await using peer = await context.peerIfRunning()
-  if (!peer) await context.requireOwner()
-  const uploaded = peer
-    ? await peer.sendTo(path, ticket, options)
-    : await (await importStandalone()).uploadAlone(context.home, path, ticket, options)
-
-  const { files, size, refused } = uploaded
-  await output.result(uploaded, `${counted(files, 'file')}, ${formatSize(size)}, sent into the link's directory`)
-  if (files > 1) output.say('they arrive side by side, without their directories')
-  if (uploaded.leftOut) for (const line of ignoredLines(uploaded.leftOut)) output.say(line)
-
-  const listed = refused.slice(0, refusedListedMax).map((name) => `\n  ${oneLine(name)}`)
-  if (listed.length > 0)
-    output.warn(`${refused.length} not sent, since a link takes no hidden or special files:${listed.join('')}`)
-}
-
-const registerFollow: Register = (parent) => {
-  const follow = parent.command('follow').description('list or stop the directories that follow a ticket')
-
-  define(follow, {
-    name: 'ls',
-    summary: "list the directories that 'get --follow' keeps current",
-    examples: ['potluck follow ls'],
-    action: onReadingPeer('follow ls', async ({ peer, output, signal }) => {
-      for await (const info of peer.follows.list({ signal })) await output.result(info, followLine(info))
-    }),
-  })
-
-  define(follow, {
-    name: 'rm',
-    args: '<path>',
-    summary: 'stop following; the files and the trash stay',
-    examples: ['potluck follow rm ~/album'],
-    action: onReadingPeer('follow rm', async ({ peer, output, signal }, [path = '']) => {
-      const removed = await peer.follows.remove(resolve(path), { signal })
-      await output.result(removed, `${oneLine(removed.path)}  is no longer followed; its files stay`)
-    }),
-  })
-}
-
-function followLine({ path, state, checked, why, updated }: FollowInfo): string {
-  const standing = checked ? `${state} at ${checked}` : state
-  const lastChange = updated ? `, last changed ${updated}` : ''
-  const reason = why ? `: ${why}` : ''
-
-  return oneLine(`${path}  ${standing}${lastChange}${reason}`)
 }

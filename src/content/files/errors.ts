@@ -11,6 +11,7 @@ export type FilesErrorCode =
   | 'DISK_FULL'
   | 'DISK_FAILED'
   | 'NAME_INVALID'
+  | 'GET_INCOMPLETE'
   | 'SPECIAL_FILE'
   | 'FILE_CHANGED'
   | 'FILE_IN_USE'

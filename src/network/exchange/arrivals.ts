@@ -9,22 +9,24 @@ export interface Awaiting {
   isKept?: boolean | undefined
   /** Called once if none of the current suppliers has the block. */
   onLacking?: (() => void) | undefined
+  /** Called instead of the listener if the block will never arrive. */
+  onWithheld?: (() => void) | undefined
 }
 
 interface Waiting {
   /** The `onLacking` callbacks that have not been called. */
   onLacking: (() => void)[]
-  listeners: { cid: CID; listener: Listener }[]
+  listeners: { cid: CID; listener: Listener; onWithheld: Awaiting['onWithheld'] }[]
   isKept: boolean
 }
 
 export class Arrivals {
   readonly #waiting = new Map<string, Waiting>()
 
-  add(cid: CID, listener: Listener, { isKept = true, onLacking }: Awaiting): void {
+  add(cid: CID, listener: Listener, { isKept = true, onLacking, onWithheld }: Awaiting): void {
     const key = keyOfBlock(cid)
     const waiting = this.#waiting.get(key) ?? { onLacking: [], listeners: [], isKept: false }
-    waiting.listeners.push({ cid, listener })
+    waiting.listeners.push({ cid, listener, onWithheld })
     if (onLacking) waiting.onLacking.push(onLacking)
     waiting.isKept ||= isKept
     this.#waiting.set(key, waiting)
@@ -39,6 +41,15 @@ export class Arrivals {
     const waiting = this.#waiting.get(keyOfBlock(cid))
     if (!waiting) return
     for (const onLacking of waiting.onLacking.splice(0)) onLacking()
+  }
+
+  /** Ends the waiting for a block that will never arrive. */
+  withheld(cid: CID): void {
+    const key = keyOfBlock(cid)
+    const listeners = this.#waiting.get(key)?.listeners ?? []
+    this.#waiting.delete(key)
+
+    for (const { onWithheld } of listeners) onWithheld?.()
   }
 
   /**

@@ -2,6 +2,6 @@
 // CLOSED means that this peer has closed or refused a stream, or ended a fetch.
 import { CodedError } from '../../base/errors.ts'
 
-export type ExchangeErrorCode = 'NO_PROVIDERS' | 'PEER_BROKEN' | 'CLOSED'
+export type ExchangeErrorCode = 'NO_PROVIDERS' | 'WITHHELD' | 'PEER_BROKEN' | 'CLOSED'
 
 export class ExchangeError extends CodedError<ExchangeErrorCode> {}

@@ -142,7 +142,7 @@ class FetchWalk {
 
     // If no peer has the block, either give it up or keep waiting for it on the side.
     const onLacking = this.#options.skipsLacking ? end : () => this.requests.setAside(request)
-    this.#deps.want(cid, end, { isKept: this.#isKept, onLacking })
+    this.#deps.want(cid, end, { isKept: this.#isKept, onLacking, onWithheld: end })
   }
 
   #visit(cid: CID, block: Block): void {

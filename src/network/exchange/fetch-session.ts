@@ -13,7 +13,7 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { logged, missingBlock } from '../../base/failures.ts'
+import { handledElsewhere, logged, missingBlock } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
 import { Block, codecs, type LentMemory, requireKnownHash } from '../../core/block.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
@@ -52,6 +52,11 @@ export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'sig
   connect: (provider: PeerInfo, events: SupplierEvents, options: Abortable) => Promise<Supplier>
   pacing: Pacing
   siblings: Siblings
+  /**
+   * The one supplier's word that it lacks a block is final. Reading that block then throws WITHHELD, fetching a DAG
+   * skips it, and the session goes on.
+   */
+  isLackFinal?: boolean
 }
 
 const checkEveryMs = 1_000
@@ -166,7 +171,8 @@ export class Session implements FetchSession {
       resolve(working)
     }
 
-    this.want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined })
+    const onWithheld = () => reject(withheld(cid))
+    this.want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined, onWithheld })
     await this.until(promise, signal)
   }
 
@@ -195,18 +201,18 @@ export class Session implements FetchSession {
 
   /** With `isPassing`, the block stays in its borrowed buffer, which the caller must release. */
   async #fetch(cid: CID, { signal, isPassing }: Abortable & Passing): Promise<Block> {
-    const { promise, resolve } = Promise.withResolvers<Block>()
+    const { promise, resolve, reject } = Promise.withResolvers<Block>()
     const take = (block: Block): void => {
       if (isPassing) block.memory?.hold()
       resolve(isPassing ? block : block.lasting())
     }
-    this.want(cid, take, { urgent: true })
+    this.want(cid, take, { urgent: true, onWithheld: () => reject(withheld(cid)) })
 
     try {
       return await this.until(promise, signal)
     } catch (error) {
       // The block may still arrive, and no caller would release it.
-      void promise.then(({ memory }) => memory?.release())
+      void promise.then(({ memory }) => memory?.release(), handledElsewhere)
       throw error
     }
   }
@@ -314,9 +320,16 @@ export class Session implements FetchSession {
   #onMissing(window: SupplierWindow, cid: CID): void {
     const { peer } = window.supplier
     this.#stalls.discardPartialBlock(peer)
-    this.#wants.missing(peer, cid)
-    this.#suppliers.missed(window, cid)
-    this.#deps.siblings.missed(cid)
+
+    if (this.#deps.isLackFinal) {
+      this.#stalls.reset()
+      this.#wants.received(cid)
+      this.#arrivals.withheld(cid)
+    } else {
+      this.#wants.missing(peer, cid)
+      this.#suppliers.missed(window, cid)
+      this.#deps.siblings.missed(cid)
+    }
     this.#requests.schedule()
   }
 
@@ -437,4 +450,8 @@ export class Session implements FetchSession {
     this.#pace.withdraw(window.askedBytes)
     window.supplier.close()
   }
+}
+
+function withheld(cid: CID): ExchangeError {
+  return new ExchangeError('WITHHELD', `the other machine does not give ${cid}`, { retryable: true })
 }

@@ -49,6 +49,7 @@ export function sessionWith(
     },
     pacing: new Pacing({ download: throttles.download, clock }, { bytesPerSecond: undefined }),
     siblings: new Siblings(),
+    isLackFinal: true,
   }
   return new Session(parts, root, options)
 }

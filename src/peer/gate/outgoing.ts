@@ -11,6 +11,7 @@ import type { BlockWriter } from '../../core/ports.ts'
 import { ignoredPaths } from '../../folders/ignore/ignored-paths.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
+import { scratchParents } from '../home/scratch.ts'
 import { type Omissions, omissionsIn } from './contents.ts'
 
 export interface Outgoing {
@@ -39,7 +40,7 @@ export async function outgoingAt(
     throw new FilesError('SPECIAL_FILE', `'${given}' is neither a file nor a directory`)
 
   const disks = store?.disks.places().map(({ directory }) => directory) ?? []
-  const ownDirectories = [await futurePath(home.path), ...disks]
+  const ownDirectories = [...(await Promise.all([home.path, ...scratchParents()].map(futurePath))), ...disks]
   if (ownDirectories.some((directory) => isWithin(path, directory)))
     throw new FilesError(
       'SPECIAL_FILE',
@@ -61,6 +62,8 @@ export async function outgoingAt(
   return { path, name: basename(resolve(given)), isFolder, isLeftOut }
 }
 
+const isGitLock = (relative: string): boolean => /(^|\/)\.git\/(.*\/)?index\.lock$/.test(relative)
+
 interface AddedOutgoing extends Added {
   omissions: Omissions
   /** Whether a path below the added one may leave. */
@@ -77,6 +80,9 @@ export async function addOutgoing(
   const includedPaths = new Set([''])
   const isIgnored = (relative: string, isFolder: boolean): boolean => {
     if (outgoing.isLeftOut(join(outgoing.path, relative), isFolder)) return true
+
+    // A running git has this lock for a moment. In a copy it would stay, and block git there.
+    if (isGitLock(relative)) return true
 
     includedPaths.add(relative)
     return false

@@ -17,6 +17,7 @@ export type NodeErrorCode =
   | 'ABORTED'
   | 'ACCESS_DENIED'
   | 'ADD_INCOMPLETE'
+  | 'SEND_INCOMPLETE'
   | 'ALERT_FAILED'
   | 'ALREADY_RUNNING'
   | 'API_FAILED'
@@ -202,6 +203,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   DISK_FULL: [failed, 507],
   DISK_FAILED: [failed, 500],
   NAME_INVALID: [failed, 422],
+  GET_INCOMPLETE: [failed, 422],
   SPECIAL_FILE: [failed, 422],
   FILE_CHANGED: [failed, 409],
   FILE_IN_USE: [failed, 409],
@@ -272,6 +274,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   ZONE_INVALID: [usage, 400],
 
   NO_PROVIDERS: [notFound, 404],
+  WITHHELD: [notFound, 404],
   PEER_BROKEN: [failed, 502],
   CLOSED: [failed, 503],
 
@@ -307,6 +310,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   LOGINS_LIMITED: [refused, 429],
   REQUESTS_FULL: [failed, 409],
   ADD_INCOMPLETE: [failed, 422],
+  SEND_INCOMPLETE: [failed, 422],
   ALREADY_RUNNING: [failed, 409],
   ALERT_FAILED: [failed, 500],
   API_FAILED: [failed, 500],

@@ -20,6 +20,17 @@ export const guestLimits = {
   addressesPerHub: 2,
   /** How many versions a followed directory remembers. Each interrupted update may have left files of its version. */
   basesMax: 8,
+  /** The paths of one `send`. */
+  sentPathsMax: 10_000,
+  /** The memory in which a `send` keeps copies, and the largest file of a user, and of a program's state, in it. */
+  copiedBytesMax: 64 * MiB,
+  copiedFileBytesMax: 1 * MiB,
+  copiedStateBytesMax: 16 * MiB,
+  /** The paths that a sender names as unreadable, and their length. They must fit `requestBytesMax`. */
+  unreadableNamedMax: 10,
+  unreadableCharactersMax: 200,
+  /** The events of a `send` that wait for a slow reader. */
+  eventsMax: 1_024,
 } as const
 
 export const guestTimes = {
@@ -32,6 +43,8 @@ export const guestTimes = {
   /** The head start of each address over the next. It lets a direct connection win against a hub. */
   staggerMs: 250,
   redialMs: 1_000,
+  /** How often a guest tells a running `send` how far it is. */
+  reportEveryMs: 1_000,
   /** How long a guest waits for an answer. The owner may have to look the link up among its members first. */
   answerMs: 60_000,
   /** How long a new ticket waits for a hub or the rendezvous, and how often it checks. */

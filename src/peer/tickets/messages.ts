@@ -2,7 +2,8 @@
 // sides take turns. The guest sends a request, and the owner refuses it or makes its offer. What follows depends on
 // `wants`:
 // - `blocks`: the block protocol, limited to the DAG below the root.
-// - `attributes`: lists of paths below the root, each answered with their modes and times.
+// - `attributes`: lists of paths below the root, each answered with their modes and times. If the owner
+//   `takesReports`, an empty list announces a report instead. Only the last report is answered, with a receipt.
 // - `upload`: for each file its header, a receipt, and unless that refuses it, the bytes and a second receipt.
 import type { Abortable } from '../../base/abort.ts'
 import { ByteReader, frameOf } from '../../base/frames.ts'
@@ -38,6 +39,8 @@ const request = row('request', {
   password: maybe(text('password', guestLimits.passwordCharactersMax)),
   /** The version of an earlier visit, which this one continues. */
   root: maybe(cid('CID')),
+  /** Random, and the same in all requests of one download. Guests before 0.7.0 have none, and send no reports. */
+  guest: maybe(text('ID', 32)),
 })
 export type GuestRequest = TypeOf<typeof request>
 export const guestRequests = message(request, { refuse })
@@ -58,8 +61,25 @@ export type GuestRefusal = TypeOf<typeof refusal>
 
 const answer = rows('answer', 'kind', {
   refused: { refusal },
-  /** With `hasAttributes`, modes and times are outside the DAG. */
-  shown: { root: cid('CID'), name: sentence('name', limits.nameUnitsMax), isFolder: flag, hasAttributes: flag },
+  shown: {
+    root: cid('CID'),
+    name: sentence('name', limits.nameUnitsMax),
+    isFolder: flag,
+    /** Modes and times are outside the DAG. */
+    hasAttributes: flag,
+    takesReports: flag,
+    /** What the sender meant to include and could not read: how many entries, and the paths of the first. */
+    unreadable: maybe(
+      row('unreadable entries', {
+        count: count('number'),
+        paths: list(
+          'list of paths',
+          sentence('path', guestLimits.unreadableCharactersMax),
+          guestLimits.unreadableNamedMax,
+        ),
+      }),
+    ),
+  },
   ready: {},
 })
 export type GuestAnswer = TypeOf<typeof answer>
@@ -72,6 +92,16 @@ export const pathLists = message(list('list of paths', text('path', guestLimits.
 
 const attributes = row('attributes', { mode: maybe(count('mode', 0o777)), mtimeMs: maybe(integer('time')) })
 export const attributeLists = message(list('list of attributes', attributes, guestLimits.pathsMax), { refuse })
+
+const report = row('report', {
+  doneBytes: count('size'),
+  isLast: flag,
+  /** How many entries are missing because the sender did not give them, and because the guest's disk refused them. */
+  withheld: count('number'),
+  refused: count('number'),
+})
+export type GuestReport = TypeOf<typeof report>
+export const guestReports = message(report, { refuse })
 
 export const fileHeaders = message(row('file', { name: text('name', limits.nameUnitsMax), sizeBytes: count('size') }), {
   refuse,

@@ -29,15 +29,17 @@ import { guestTimes } from './limits.ts'
 import { issueTicket, type TicketTerms } from './owner/issue.ts'
 import { Reception } from './owner/reception.ts'
 import { type SendingOffer, sendOffer } from './owner/sending.ts'
+import type { SendSource } from './owner/sent-files.ts'
 
 export async function* sendAlone(
   home: Home,
-  path: string,
+  source: SendSource,
   flags: Partial<Config>,
   options: SendOptions,
 ): AsyncGenerator<Sent> {
   const config = mergeConfig(flags, await readSettings(home))
-  const { outgoing, hubs } = await readHome(home, path, options)
+  const paths = typeof source === 'string' ? [source, ...(options.also ?? [])] : []
+  const { outgoings, hubs } = await readHome(home, paths, options)
 
   const offers = new Map<string, SendingOffer>()
   const throttles = newThrottles(clock, { upload: config['limit.upload'] })
@@ -59,27 +61,38 @@ export async function* sendAlone(
     await untilReachable(host, { hasHubs: hubs.length > 0, hasRendezvous: config.rendezvous !== 'off' }, issueOptions)
     return await issueTicket({ host, hubs, members: [], clock, log }, terms, issueOptions)
   }
-  yield* sendOffer({ offers, issue, clock, random }, outgoing, options)
+  const outgoingAt = async (path: string): Promise<Outgoing> => outgoings.get(path)!
+  yield* sendOffer({ offers, issue, outgoingAt, home, clock, random }, source, options)
 }
 
 export async function uploadAlone(home: Home, path: string, ticket: string, options: UploadOptions): Promise<Uploaded> {
-  const { outgoing } = await readHome(home, path, options)
-  return await uploadFiles(await guestDepsOf(home), outgoing, ticket, options)
+  const { outgoings } = await readHome(home, [path], options)
+  return await uploadFiles(await guestDepsOf(home), outgoings.get(path)!, ticket, options)
 }
 
 async function readHome(
   home: Home,
-  path: string,
+  paths: readonly string[],
   { signal }: Abortable,
-): Promise<{ outgoing: Outgoing; hubs: PeerInfo[] }> {
-  if (await home.isMissing()) return { outgoing: await outgoingAt({ home }, path), hubs: [] }
+): Promise<{ outgoings: Map<string, Outgoing>; hubs: PeerInfo[] }> {
+  if (await home.isMissing()) return { outgoings: await outgoingsAt({ home }, paths), hubs: [] }
 
   await using peer = await openPeer({ home, online: false, doing: 'send', signal })
   const { store } = peer.rpc.deps
   const hubList = new HubList(store.table(clusterTables.members), 'private')
   const hubs = hubList.all().filter((hub) => hubList.isWanted(hub, peer.settings.bootstrap))
 
-  return { outgoing: await outgoingAt({ home, store }, path), hubs }
+  return { outgoings: await outgoingsAt({ home, store }, paths), hubs }
+}
+
+async function outgoingsAt(
+  deps: Parameters<typeof outgoingAt>[0],
+  paths: readonly string[],
+): Promise<Map<string, Outgoing>> {
+  const outgoings = new Map<string, Outgoing>()
+  for (const path of paths) outgoings.set(path, await outgoingAt(deps, path))
+
+  return outgoings
 }
 
 async function hostOptions(home: Home, config: Config, flags: Partial<Config>): Promise<HostOptions> {

@@ -6,7 +6,7 @@
 // the files of a running `send`. As a guest, it downloads, uploads, or *follows* a link: it keeps a directory equal to
 // it.
 
-import type { Got } from '../../api/content.ts'
+import type { CatOptions, Got } from '../../api/content.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { FollowInfo } from '../../api/tickets.ts'
@@ -25,6 +25,7 @@ import type { Reading } from '../operations/reading.ts'
 import type { FollowerDeps } from './follow/follower.ts'
 import { Follows } from './follow/follows.ts'
 import { type GuestGetOptions, getByTicket } from './guest/get.ts'
+import { streamByTicket } from './guest/stream.ts'
 import { uploadFiles } from './guest/upload.ts'
 import type { GuestDeps } from './guest/visit.ts'
 import { type Issued, issueTicket, type TicketTerms } from './owner/issue.ts'
@@ -112,14 +113,12 @@ export class Tickets {
   }
 
   /** As an owner: offers local files under a new ticket while the operation runs. */
-  readonly send: Peer['send'] = (path, options = {}) => {
-    const { operations, clock, random } = this.#deps
-    const sendDeps = { offers: this.#sendOffers, issue: this.issue, clock, random }
-    const outgoing = (): Promise<Outgoing> => this.#outgoingAt(path)
+  readonly send: Peer['send'] = (source, options = {}) => {
+    const { operations, home, clock, random } = this.#deps
+    const outgoingAt = (path: string): Promise<Outgoing> => this.#outgoingAt(path)
+    const sendDeps = { offers: this.#sendOffers, issue: this.issue, outgoingAt, home, clock, random }
 
-    return operations.stream(options, async function* (signal) {
-      yield* sendOffer(sendDeps, await outgoing(), { ...options, signal })
-    })
+    return operations.stream(options, (signal) => sendOffer(sendDeps, source, { ...options, signal }))
   }
 
   /** As a guest: uploads local files to the link that a ticket opens. */
@@ -134,6 +133,13 @@ export class Tickets {
       const options = { ...given, signal }
       return options.follow ? this.#followedDirectories.add(ticket, options) : getByTicket(this.#guest, ticket, options)
     })
+  }
+
+  /** As a guest: reads the one file that a ticket opens. */
+  cat(ticket: string, options: CatOptions): AsyncGenerator<Uint8Array> {
+    return this.#deps.operations.stream(options, (signal) =>
+      streamByTicket(this.#guest, ticket, { ...options, signal }),
+    )
   }
 
   readonly follows: Peer['follows'] = {

@@ -115,13 +115,21 @@ const callers = {
   command: runCommand,
 }
 
+function otherPath() {
+  writeFileSync(at('other.txt'), 'other')
+  return at('other.txt')
+}
+
 async function callMethod(peer, way, argument, uploadTicket) {
   const { name, operation } = listOperations(operations).find((each) => each.operation.path === way.route)
   const method = name.reduce((object, key) => object[key], peer)
 
   const first = takesRefs(way) || argument.startsWith('/') ? argument : join(process.cwd(), argument)
   const options = { ...way.options, ...(takesRefs(way) && { cwd: process.cwd() }) }
-  const answer = method(way.takesMany ? [first] : first, ...(uploadTicket ? [uploadTicket] : []), options)
+  if (way.followsOther) options.also = [first]
+
+  const leading = way.followsOther ? otherPath() : first
+  const answer = method(way.takesMany ? [first] : leading, ...(uploadTicket ? [uploadTicket] : []), options)
   if (operation.gives === 'one') return { result: await answer }
 
   if (way.takesMany) {
@@ -137,6 +145,7 @@ async function callMethod(peer, way, argument, uploadTicket) {
 async function runCommand(way, argument, uploadTicket) {
   const args = [
     way.command,
+    ...(way.followsOther ? [otherPath()] : []),
     argument,
     ...(way.takesMany ? [argument] : []),
     ...way.flags,
@@ -205,7 +214,7 @@ const textOf = (name, bytes) => `${name}: ${bytes}`
 
 for (const [caller, call] of Object.entries(callers))
   for (const way of ways)
-    test(`${[way.takesMany ? way.route : way.command, ...way.flags].join(' ')} from the ${caller} keeps in what must stay`, async () => {
+    test(`${[way.takesMany ? way.route : way.command, ...way.flags].join(' ')}${way.followsOther ? ' of several paths' : ''} from the ${caller} keeps in what must stay`, async () => {
       for (const { what, argument, passes } of things) {
         const text = await received(call, way, argument)
 

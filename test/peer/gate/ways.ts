@@ -7,6 +7,7 @@ export const ways = [
   { route: 'link', command: 'link', kind: 'browser', options: { web: true }, flags: ['--web'] },
   { route: 'link', command: 'link', kind: 'ticket', options: { ticket: true }, flags: ['--ticket'] },
   { route: 'send', command: 'send', kind: 'send', options: {}, flags: [] },
+  { route: 'send', command: 'send', kind: 'send', options: { also: [] }, flags: [], followsOther: true },
   { route: 'send/to', command: 'send', kind: 'upload', options: {}, flags: ['--to'] },
   { route: 'publish', command: 'publish', kind: 'public', options: {}, flags: [] },
   { route: 'publish/all', command: 'publish', kind: 'public', options: {}, flags: [], takesMany: true },
@@ -14,8 +15,31 @@ export const ways = [
 
 /** The options and flags of those ways that do not change which content leaves. An upload link shows nothing. */
 export const neutral = {
-  options: ['cwd', 'expiresMs', 'password', 'name', 'upload', 'maxSize', 'dryRun', 'ifCid', 'ifCids'],
-  flags: ['--expires', '--password', '--name', '--upload', '--max-size', '--listen', '--rendezvous', '--list', '--yes'],
+  options: [
+    'cwd',
+    'expiresMs',
+    'password',
+    'name',
+    'upload',
+    'maxSize',
+    'dryRun',
+    'ifCid',
+    'ifCids',
+    'once',
+    'reports',
+  ],
+  flags: [
+    '--expires',
+    '--password',
+    '--name',
+    '--upload',
+    '--max-size',
+    '--listen',
+    '--rendezvous',
+    '--list',
+    '--yes',
+    '--once',
+  ],
 }
 
 /** The other routes and commands that take content or return an address, by the reason why they are no way out. */

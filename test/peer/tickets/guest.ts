@@ -1,13 +1,14 @@
 // A guest without a peer, and one that speaks the protocol by hand.
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { systemRandom } from '../../../src/base/random.ts'
 import { encodeQuestion } from '../../../src/network/exchange/blocks-protocol.ts'
 import { decodeGuestTicket, encodeGuestTicket } from '../../../src/network/p2p/door/ticket.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { getByTicket } from '../../../src/peer/tickets/guest/get.ts'
 import { guestDepsOf, Visit } from '../../../src/peer/tickets/guest/visit.ts'
 
-export const dialing = { clock: systemClock, log: silentLog }
+export const dialing = { clock: systemClock, log: silentLog, random: systemRandom }
 export const visitOf = (ticket, password) => new Visit(dialing, ticket, password)
 export const altered = (ticket, change) => encodeGuestTicket({ ...decodeGuestTicket(ticket), ...change })
 

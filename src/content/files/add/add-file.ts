@@ -12,6 +12,8 @@ import { fileChangedError, readChunks } from './read-chunks.ts'
 export interface AddFileOptions {
   /** Store references to the file instead of its raw leaves. A referenced leaf counts as present for pins. */
   reference: boolean
+  /** With `reference`: true for a file whose bytes are stored all the same. */
+  copies?: ((path: string, stats: Stats) => boolean) | undefined
   /**
    * Records where raw leaves are in the file, either instead of storing them (`only`) or in addition (`also`). A
    * location does not count as a copy.
@@ -43,7 +45,6 @@ interface ClonedFile {
 
 /** Clones the file if that is possible and useful, and otherwise adds it. Throws if it changes meanwhile. */
 async function addOrClone(run: AddRun, path: string, options: AddFileOptions): Promise<{ root: Part } | ClonedFile> {
-  const use = useOfOrigin(run.profile, options)
   const descriptor = await openToRead(path)
 
   try {
@@ -52,6 +53,7 @@ async function addOrClone(run: AddRun, path: string, options: AddFileOptions): P
       throw new FilesError('SPECIAL_FILE', `'${path}' is not a file, a directory or a symbolic link`)
 
     const sizeBytes = before.size
+    const use = options.copies?.(path, before) ? undefined : useOfOrigin(run.profile, options)
     const origin = use && { path, mtimeMs: before.mtimeMs, use }
     const storesBytes = use !== 'reference' && use !== 'only'
     const clone = storesBytes ? await run.clone(path, sizeBytes) : undefined

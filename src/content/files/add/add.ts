@@ -6,6 +6,7 @@ import { basename, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../../advice/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockWriter } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
@@ -19,7 +20,7 @@ import { type Link, type PackedLink, packed } from '../unixfs/dag-pb.ts'
 import { FileLayout } from '../unixfs/layout.ts'
 import type { Profile } from '../unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../unixfs/unixfs.ts'
-import { addFile } from './add-file.ts'
+import { type AddFileOptions, addFile } from './add-file.ts'
 import { AddRun, type Preserving } from './add-run.ts'
 import { ignoring } from './ignore.ts'
 import { chunksOfStream } from './stream-chunks.ts'
@@ -32,6 +33,12 @@ export interface StreamOptions extends Abortable, Reporting {
 export interface AddOptions extends StreamOptions, Preserving {
   /** Store references to the user's files instead of copying their bytes. Needs a profile with raw leaves. */
   reference?: boolean
+  copies?: AddFileOptions['copies']
+  /**
+   * Leaves out an entry of a directory that cannot be read, unless this throws. A file that changes is first read
+   * again. The totals may then count some bytes twice.
+   */
+  onUnreadable?: (path: string, error: unknown) => void
   /** Include directory entries whose names begin with a dot. The path given by the caller is always included. */
   hidden?: boolean
   /** Globs of entries to leave out, as in a .gitignore. */
@@ -100,7 +107,7 @@ export async function addPath(deps: { writer: BlockWriter }, path: string, optio
 
   const root = stats.isDirectory()
     ? await new Tree(run, lanes, options, except).add(realTarget)
-    : await addFile(run, realTarget, { reference: options.reference ?? false })
+    : await addFile(run, realTarget, { reference: options.reference ?? false, copies: options.copies })
   const top = options.wrap ? await wrapInDirectory(run, root, path) : root
   return resultOf(run, path, top)
 }
@@ -203,6 +210,7 @@ function specialKindOf(entry: FolderEntry): string {
 
 /** The smallest batch of files that is worth sending to the worker thread (system/file-thread.ts). */
 const batchFilesMin = 32
+const changingFileAttemptsMax = 3
 
 // Adds a directory tree. One walker traverses it depth-first and starts a task for each file. The task that completes a
 // directory's last entry also writes that directory's blocks, and continues with its parent. Completed directories
@@ -247,7 +255,10 @@ class Tree {
     if (depth > limits.pathDepthMax)
       throw new FilesError('TOO_DEEP', `'${folder.path}' is more than ${limits.pathDepthMax} directories deep`)
 
-    const { entries, misnamed } = await readFolder(folder.path)
+    const listing = await (folder.parent ? this.#unlessUnreadable(folder.path, readFolder) : readFolder(folder.path))
+    if (!listing) return await this.#completeEntry(folder.parent!)
+
+    const { entries, misnamed } = listing
     for (const name of misnamed) this.#run.skipMisnamed(join(folder.path, name))
 
     for (const entry of entries) {
@@ -323,12 +334,32 @@ class Tree {
   }
 
   async #addSingleFile({ folder, name, path }: FoundFile): Promise<void> {
-    const { cid, tsize } = await addFile(this.#run, path, { reference: this.#options.reference ?? false })
-    await this.#completeEntry(folder, { name, cid, tsize })
+    const { reference = false, copies } = this.#options
+    const part = await this.#unlessUnreadable(path, () => addFile(this.#run, path, { reference, copies }))
+    await this.#completeEntry(folder, part && { name, cid: part.cid, tsize: part.tsize })
+  }
+
+  /** Undefined if `onUnreadable` has accepted a failure. */
+  async #unlessUnreadable<T>(path: string, read: (path: string) => Promise<T>): Promise<T | undefined> {
+    const { onUnreadable } = this.#options
+
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await read(path)
+      } catch (error) {
+        if (!onUnreadable) throw error
+        if (codeOf(error) === 'FILE_CHANGED' && attempt < changingFileAttemptsMax) continue
+
+        onUnreadable(path, error)
+        return undefined
+      }
+    }
   }
 
   async #addSymlink({ folder, name, path }: FoundFile): Promise<void> {
-    const target = await readLink(path)
+    const target = await this.#unlessUnreadable(path, readLink)
+    if (!target) return await this.#completeEntry(folder)
+
     const attributes = await this.#run.attributesOf(path, { isLink: true })
     const block = symlinkBlock(this.#run.profile, target, attributes)
     await this.#run.put(block)

@@ -53,5 +53,5 @@ export async function writeLarge(
 
 function isResumableAfter(error: unknown): boolean {
   const code = codeOf(error)
-  return code !== 'DISK_FULL' && code !== 'DAG_INVALID'
+  return code !== 'DISK_FULL' && code !== 'DAG_INVALID' && code !== 'WITHHELD'
 }

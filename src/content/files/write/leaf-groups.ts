@@ -18,6 +18,7 @@ import { Seen } from '../read/dag.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
 import { linksOf } from '../unixfs/links.ts'
 import { unixfsOf } from '../unixfs/unixfs.ts'
+import type { MissingEntries } from './missing.ts'
 
 export interface LeafFile {
   cid: CID
@@ -35,6 +36,7 @@ export interface LeafGroupsDeps {
   /** Called for files that are not `fresh`. Returns true if the file need not be fetched. */
   isThere(file: LeafFile): Promise<boolean>
   write(file: LeafFile, block: Block): Promise<void>
+  missing: MissingEntries
 }
 
 /** True if a directory entry is fetched as part of a group. */
@@ -92,13 +94,13 @@ export class LeafGroups implements AsyncDisposable {
 
   /** Resolves when all requested files are written. An unavailable file throws only after the others are done. */
   async end(): Promise<void> {
-    const { reader, write } = this.#deps
+    const { write } = this.#deps
     const { signal } = this.#lanes
     await this.#lanes.idle()
 
     let failure: unknown
     for (const file of this.#postponed) {
-      const block = await reader.get(file.cid, { signal }).catch((error: unknown) => {
+      const block = await this.#get(file).catch((error: unknown) => {
         signal.throwIfAborted()
         failure ??= error
       })
@@ -124,9 +126,6 @@ export class LeafGroups implements AsyncDisposable {
   }
 
   async #fetchAndWrite(files: LeafFile[]): Promise<void> {
-    const { reader, write } = this.#deps
-    const { signal } = this.#lanes
-
     // If too many files are postponed already, all files of this group are fetched now.
     const mayPostpone = this.#postponed.length < limits.fetchFrontierMax
     const unwritten = await this.#fetchTogether(files, { mayPostpone })
@@ -134,8 +133,20 @@ export class LeafGroups implements AsyncDisposable {
     if (mayPostpone) {
       this.#postpone(unwritten)
     } else {
-      for (const file of unwritten) await write(file, await reader.get(file.cid, { signal }))
+      for (const file of unwritten) {
+        const block = await this.#get(file)
+        if (block) await this.#deps.write(file, block)
+      }
     }
+  }
+
+  /** Undefined if the file has been noted as missing. */
+  async #get({ cid, path }: LeafFile): Promise<Block | undefined> {
+    let block: Block | undefined
+    await this.#deps.missing.unlessMissing(path, async () => {
+      block = await this.#deps.reader.get(cid, { signal: this.#lanes.signal })
+    })
+    return block
   }
 
   /** Fetches files with one request, and writes those that arrive. Returns the others. */

@@ -1,61 +1,82 @@
-// Checks the names that one run of `writeTo` meets against the target disk, whose limits are not known beforehand.
+// Checks the names that one run of `writeTo` meets against the target disk, whose limits are not known beforehand. The
+// disk is asked only about names that some disks refuse.
 import { join } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'
+import { useFallback } from '../../../base/failures.ts'
+import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
+import { limits } from '../../../core/limits.ts'
 import { FilesError } from '../errors.ts'
-import { describe } from '../system/disk.ts'
+import { describe, makeFolder, readFolder, removeFolder } from '../system/disk.ts'
 import { foldsNames } from './already-there.ts'
+import type { MissingReason } from './missing.ts'
+import { foldedName, windowsProblemOf } from './names.ts'
+import { temporaryPath } from './temporary.ts'
 
-interface LongNames {
-  /** The path of the first entry whose name is too long. */
-  first: string
-  count: number
-}
+/** The characters that FAT, exFAT, NTFS and SMB shares may refuse. */
+const riskyCharacters = /[\\:*?"<>|\u0001-\u001f]/g
 
 export class NameChecks {
   readonly #random: Random
-  /** Entries whose names are too long for this disk. They fail the run only after all else is written. */
-  #tooLong: LongNames | undefined
   /** Whether the disk treats names that differ only in case or Unicode form as one. Tested when it first matters. */
   #foldsNames: boolean | undefined
+  readonly #allowsKind = new Map<string, boolean>()
 
   constructor(random: Random) {
     this.#random = random
   }
 
-  /** Returns true if the disk rejects the entry's name, and notes that for the end of the run. */
-  async skipIfTooLong(path: string): Promise<boolean> {
-    const statsOrErrorCode = await describe(path).catch(codeOf)
-    if (statsOrErrorCode !== 'NAME_INVALID') return false
+  /** False for the usual name, which needs no question to the disk. */
+  mayRefuse(name: string): boolean {
+    return Buffer.byteLength(name) > limits.nameBytesMax || windowsProblemOf(name) !== undefined
+  }
 
-    this.#tooLong ??= { first: path, count: 0 }
-    this.#tooLong.count++
-    return true
+  /** Why the disk refuses this name in a directory, if it does. */
+  async refusalOf(folder: string, name: string): Promise<MissingReason | undefined> {
+    const problem = windowsProblemOf(name)
+    if (problem && platform.name === 'win32') return 'name'
+
+    const statsOrErrorCode = await describe(join(folder, name)).catch(codeOf)
+    if (statsOrErrorCode === 'NAME_INVALID') return 'long'
+    if (!problem) return undefined
+
+    // Disks with the rules of Windows are mounted on other systems too. One answer holds for all names of a kind.
+    const kind = problem + [...new Set(name.match(riskyCharacters))].sort().join('')
+    const isAllowed = this.#allowsKind.get(kind) ?? (await this.#tryName(folder, name))
+    this.#allowsKind.set(kind, isAllowed)
+
+    return isAllowed ? undefined : 'name'
+  }
+
+  /** Whether two names that differ only in case or Unicode form would be one entry of this directory. */
+  async foldsNames(folder: string): Promise<boolean> {
+    this.#foldsNames ??= await foldsNames(folder, this.#random)
+    return this.#foldsNames
   }
 
   /** For a name that differs from another only in case or Unicode form: throws if the disk treats them as one. */
   async requireDistinct(folder: string, name: string): Promise<void> {
-    this.#foldsNames ??= await foldsNames(folder, this.#random)
-    if (this.#foldsNames) throw sameNameError(join(folder, name))
+    if (!(await this.foldsNames(folder))) return
+
+    throw new FilesError(
+      'NAME_INVALID',
+      `'${join(folder, name)}' and another file have names that this disk treats as the same, such as names that differ only in case`,
+    )
   }
 
-  /** Throws NAME_INVALID if `skipIfTooLong` has skipped an entry. */
-  requireNoneSkipped(): void {
-    if (this.#tooLong) throw longNamesError(this.#tooLong)
+  /**
+   * Creates the name in a temporary directory. Disks refuse a name with many different errors, or silently shorten it.
+   * Throws what making that directory throws.
+   */
+  async #tryName(folder: string, name: string): Promise<boolean> {
+    const probe = temporaryPath(join(folder, 'names'), this.#random)
+    await makeFolder(probe)
+
+    await makeFolder(join(probe, name)).catch(useFallback)
+    const { entries } = await readFolder(probe)
+    for (const entry of entries) await removeFolder(join(probe, entry.name))
+    await removeFolder(probe)
+
+    return entries.some((entry) => foldedName(entry.name) === foldedName(name))
   }
-}
-
-function longNamesError({ first, count }: LongNames): FilesError {
-  const others = count > 1 ? ` and ${count - 1} more` : ''
-  return new FilesError(
-    'NAME_INVALID',
-    `cannot write '${first}'${others}: the name is too long for this disk; everything else was written`,
-  )
-}
-
-function sameNameError(path: string): FilesError {
-  return new FilesError(
-    'NAME_INVALID',
-    `'${path}' and another file have names that this disk treats as the same, such as names that differ only in case`,
-  )
 }

@@ -8,7 +8,17 @@ import { FilesError } from '../errors.ts'
 export function requireEntryName(name: string, platform: NodeJS.Platform): void {
   let problem = problemOf(name)
   if (platform === 'win32') problem ??= windowsProblemOf(name)
-  if (problem) throw new FilesError('NAME_INVALID', `the name ${quoted(name)} cannot be used here: ${problem}`)
+  if (problem) throw invalidName(name, problem)
+}
+
+/** Like `requireEntryName`, for a caller that checks the rules of Windows itself, before it uses the name. */
+export function requireSingleName(name: string): void {
+  const problem = problemOf(name)
+  if (problem) throw invalidName(name, problem)
+}
+
+function invalidName(name: string, problem: string): FilesError {
+  return new FilesError('NAME_INVALID', `the name ${quoted(name)} cannot be used here: ${problem}`)
 }
 
 /** Throws NAME_INVALID unless every segment is a valid name, so that the path cannot leave its directory. */
@@ -25,7 +35,7 @@ function problemOf(name: string): string | undefined {
 }
 
 // https://learn.microsoft.com/windows/win32/fileio/naming-a-file
-function windowsProblemOf(name: string): string | undefined {
+export function windowsProblemOf(name: string): string | undefined {
   if (/[\\:*?"<>|\u0001-\u001f]/.test(name)) return 'it has characters that Windows does not allow'
   if (/[. ]$/.test(name)) return 'it ends with a dot or a space, which Windows does not allow'
   if (/^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)/i.test(name))

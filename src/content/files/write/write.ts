@@ -13,7 +13,6 @@ import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { keepFirstError } from '../../../base/failures.ts'
-import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
 import { Slots } from '../../../base/slots.ts'
 import type { Block } from '../../../core/block.ts'
@@ -43,8 +42,9 @@ import { hasContent, placeLink, requireOverwritable } from './already-there.ts'
 import type { FolderModes } from './folder-modes.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
+import { MissingEntries } from './missing.ts'
 import { NameChecks } from './name-checks.ts'
-import { foldedName, joinNormalized, requireEntryName } from './names.ts'
+import { foldedName, joinNormalized, requireSingleName } from './names.ts'
 import type { HalfWritten, WholeFiles } from './piece-recorders.ts'
 import type { Place as FileMark, PlacedFiles } from './placed.ts'
 import { SmallFiles } from './small-files.ts'
@@ -114,7 +114,7 @@ export interface WriteDeps {
 /**
  * Writes a file, directory or symbolic link to `targetPath`, creating its parent directories. Throws TARGET_EXISTS,
  * NAME_INVALID, PERMISSION, DISK_FULL, NOT_FILE, DAG_INVALID, and what the reader throws. Files written before an error
- * stay, and a retry keeps them.
+ * stay, and a retry keeps them. Throws an `IncompleteError` at the end if only some entries could not be written.
  */
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
   const smallFiles = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
@@ -165,6 +165,7 @@ class TreeWriter implements AsyncDisposable {
   readonly #options: WriteOptions
   readonly #bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
   readonly #names: NameChecks
+  readonly #missing = new MissingEntries()
   readonly #progress: WriteProgress
   #target = ''
   /** The partial files that can be resumed, by `partialFileKey`. */
@@ -202,7 +203,7 @@ class TreeWriter implements AsyncDisposable {
     const keepsBlocksInStore = !pieces
     const isThere = (file: LeafFile) => this.#keepOrPostponeUnfetched(file)
     const write = (file: LeafFile, block: Block) => this.#writeFile(block, file.path, file)
-    this.#groups = new LeafGroups({ reader, isKept: keepsBlocksInStore, isThere, write }, lanes)
+    this.#groups = new LeafGroups({ reader, isKept: keepsBlocksInStore, isThere, write, missing: this.#missing }, lanes)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -219,11 +220,12 @@ class TreeWriter implements AsyncDisposable {
     await this.#writeReplacements()
 
     await this.#smallFiles.place()
-    for (const symlink of this.#symlinks) await this.#writeSymlink(symlink)
+    for (const symlink of this.#symlinks)
+      await this.#missing.unlessMissing(symlink.path, () => this.#writeSymlink(symlink))
 
     await this.#setFolderAttributes()
 
-    this.#names.requireNoneSkipped()
+    this.#missing.requireNone()
     const { doneBytes, fileCount, keptCount } = this.#progress
     return { path, sizeBytes: doneBytes, files: fileCount, kept: keptCount }
   }
@@ -301,10 +303,8 @@ class TreeWriter implements AsyncDisposable {
   async #writeAll(files: Entry[]): Promise<void> {
     const { signal } = this.#lanes
     for (const { cid, path } of files) {
-      await this.#lanes.start(async () => {
-        const root = await this.#reader.get(cid, { signal })
-        return this.#writeFile(root, path, { fresh: false })
-      })
+      const write = async () => this.#writeFile(await this.#reader.get(cid, { signal }), path, { fresh: false })
+      await this.#lanes.start(() => this.#missing.unlessMissing(path, write))
     }
     await this.#lanes.idle()
   }
@@ -391,19 +391,21 @@ class TreeWriter implements AsyncDisposable {
     const links = only?.links.get(path) ?? linksIn(this.#reader, directory, { signal: this.#lanes.signal })
     for await (const link of links) {
       const { name, cid, tsize } = link
-      requireEntryName(name, platform.name)
+      requireSingleName(name)
       const entryPath = joinNormalized(path, name)
 
-      // Whether a long name fits depends on the disk, so ask the disk.
-      const mayBeTooLong = Buffer.byteLength(name) > limits.nameBytesMax
-      if (mayBeTooLong && (await this.#names.skipIfTooLong(entryPath))) continue
-
-      // Reject duplicate names, and names that this file system treats as equal, because one entry would be lost.
+      // Reject duplicate names, and skip those that this file system treats as equal, because one entry would be lost.
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `directory ${directory.cid} has two entries ${JSON.stringify(name)}`)
       const folded = foldedName(name)
-      if (foldedNames.has(folded)) await this.#names.requireDistinct(path, name)
       names.add(name)
+
+      let reason = this.#names.mayRefuse(name) ? await this.#names.refusalOf(path, name) : undefined
+      if (foldedNames.has(folded) && (await this.#names.foldsNames(path))) reason ??= 'twin'
+      if (reason) {
+        this.#missing.add({ path: entryPath, reason })
+        continue
+      }
       foldedNames.add(folded)
 
       const isAbsent = fresh || (isListed && !foldedOnDisk.has(folded))
@@ -412,7 +414,7 @@ class TreeWriter implements AsyncDisposable {
         const isGroupFull = this.#groups.add(entry)
         if (isGroupFull) await this.#groups.send()
       } else {
-        await this.#lanes.start(() => this.#fetchAndWriteEntry(entry))
+        await this.#lanes.start(() => this.#missing.unlessMissing(entryPath, () => this.#fetchAndWriteEntry(entry)))
       }
     }
   }

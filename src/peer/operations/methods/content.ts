@@ -47,7 +47,7 @@ export interface ContentMethods extends Pick<Peer, 'stat'> {
   importCar(car: AsyncIterable<Uint8Array>, options?: ImportOptions): Promise<Imported[]>
   get(ref: string, options?: GetOptions): Promise<Got>
   /** With `isPassing`, a chunk is valid only until the next one is read. */
-  cat(ref: string, options?: CatOptions & Passing): AsyncGenerator<Uint8Array>
+  cat(ref: string, options?: CatOptions & Passing & KeyOptions): AsyncGenerator<Uint8Array>
   ls(ref: string, options?: ListOptions): AsyncGenerator<Entry>
   diff(before: string, after: string, options?: LongOptions & KeyOptions): AsyncGenerator<Difference>
   exportCar(ref: string, options?: LongOptions): AsyncGenerator<Uint8Array>
@@ -61,7 +61,9 @@ export function contentMethods(deps: Deps): ContentMethods {
     add: (source, options = {}) => addSource(deps, source, options),
     importCar: (car, options = {}) => importCar(deps, car, options),
     get: (ref, options = {}) => get(deps, ref, options),
-    cat: (ref, options = {}) => cat(reading, ref, options),
+    // An access key must not make this machine connect to the addresses in a ticket.
+    cat: (ref, options = {}) =>
+      isForGuest(ref, options) && !options.isByKey ? deps.tickets.cat(ref, options) : cat(reading, ref, options),
     ls: (ref, options = {}) => list(reading, ref, options),
     diff: (before, after, options = {}) => diffRefs(deps, { before, after }, options),
     stat: (ref, options = {}) => stat(reading, ports.readable, ref, options),

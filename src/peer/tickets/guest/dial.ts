@@ -48,7 +48,11 @@ export async function knockAt(
   } catch (error) {
     options.signal?.throwIfAborted()
 
-    const reasons = [...new Set((error as AggregateError).errors.map(sentenceOf))].slice(0, 3).join('; ')
+    // The sender's temporary ID means nothing to a guest.
+    const sentences = (error as AggregateError).errors.map((cause) =>
+      sentenceOf(cause).replaceAll(`/p2p/${peer}`, '').replaceAll(peer, 'the sender'),
+    )
+    const reasons = [...new Set(sentences)].slice(0, 3).join('; ')
     const why = `the sender cannot be reached: it has stopped sending, is offline, or is in a network that is closed to you (${reasons})`
     throw new NodeError('LINK_UNAVAILABLE', why, { retryable: true })
   } finally {

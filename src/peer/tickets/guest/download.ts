@@ -4,6 +4,7 @@
 import type { LongOptions } from '../../../api/operation.ts'
 import { linkedController, withDeadline } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { useFallback } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { Turns } from '../../../base/turns.ts'
@@ -13,11 +14,20 @@ import type { Attributes } from '../../../content/files/system/disk.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { BlockStore, Lease } from '../../../core/ports.ts'
+import type { Progress } from '../../../core/progress.ts'
 import { sessionWith } from '../../../network/exchange/one-supplier.ts'
 import { NodeError } from '../../home/errors.ts'
 import { type Content, OnlineContent } from '../../operations/content.ts'
 import { guestLimits, guestTimes } from '../limits.ts'
-import { attributeLists, type Dialog, pathLists, type Shown } from '../messages.ts'
+import {
+  attributeLists,
+  type Dialog,
+  type GuestReport,
+  guestReports,
+  pathLists,
+  receipts,
+  type Shown,
+} from '../messages.ts'
 import { OwnerChannels } from './owner-channels.ts'
 import { type GuestDeps, interrupted, type Visit } from './visit.ts'
 
@@ -27,6 +37,12 @@ interface Opened {
   dialog: Dialog
   /** What the owner offers: the root of the content, and whether it is a directory. */
   shown: Shown
+}
+
+/** A guest has one sender, and looks for no others. */
+function inGuestTerms(progress: Progress): Progress {
+  if (progress.phase === 'looking up') return { ...progress, phase: 'waiting', note: 'for the sender to answer' }
+  return { ...progress, note: undefined }
 }
 
 export class GuestDownload implements AsyncDisposable {
@@ -71,7 +87,10 @@ export class GuestDownload implements AsyncDisposable {
     const { throttles, clock, log } = this.#deps
     const writer = store.writer(this.#lease)
     const sessionDeps = { self: 'guest' as PeerId, store, writer, linksOf, throttles, clock, log }
-    return sessionWith(sessionDeps, owner, this.shown.root, { signal: this.signal, onProgress })
+    return sessionWith(sessionDeps, owner, this.shown.root, {
+      signal: this.signal,
+      onProgress: onProgress && ((progress) => onProgress(inGuestTerms(progress))),
+    })
   }
 
   /**
@@ -110,14 +129,36 @@ export class GuestDownload implements AsyncDisposable {
     return found
   }
 
+  /** Only for an owner that `takesReports`. The last report resolves once the owner has confirmed it. */
+  report(report: GuestReport): Promise<void> {
+    const send = (): Promise<void> =>
+      this.#converse(guestTimes.probeMs, async (dialog) => {
+        await dialog.say(pathLists, [])
+        await dialog.say(guestReports, report)
+        if (!report.isLast) return
+
+        await dialog.hear(receipts)
+        this.#attributesDialog = undefined
+        await dialog.channel.close().catch(useFallback)
+      })
+
+    return this.#turns.run(() => (report.isLast ? send().catch(send) : send()))
+  }
+
   /** Throws an error of the download in a guest's terms. */
   readonly explain = (error: unknown): never => {
     this.signal.throwIfAborted()
+    const unavailable = (why: string) => new NodeError('LINK_UNAVAILABLE', why, { retryable: true, cause: error })
+    if (codeOf(error) === 'WITHHELD') throw unavailable('the sender no longer has the content as it was offered')
     if (!['NO_PROVIDERS', 'STALLED'].includes(codeOf(error) ?? '')) throw error
 
-    const why =
-      'the sender did not deliver all of the content: a file there may have changed, or the connection has stalled'
-    throw this.#channels.failure ?? new NodeError('LINK_UNAVAILABLE', why, { retryable: true, cause: error })
+    const { failure } = this.#channels
+    if (failure && codeOf(failure) !== 'LINK_UNAVAILABLE') throw failure
+
+    const what = failure
+      ? 'the connection to the sender broke, and it does not answer'
+      : 'the sender has stopped delivering'
+    throw unavailable(`${what}; repeat the command to resume`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -134,16 +175,21 @@ export class GuestDownload implements AsyncDisposable {
     return await this.attributesOf(paths)
   }
 
-  async #requestAttributes(paths: readonly string[]): Promise<readonly Attributes[]> {
+  #requestAttributes(paths: readonly string[]): Promise<readonly Attributes[]> {
+    return this.#converse(guestTimes.answerMs, async (dialog) => {
+      await dialog.say(pathLists, paths)
+      return await dialog.hear(attributeLists)
+    })
+  }
+
+  /** Runs `work` on the connection for attributes and reports. The caller must have its turn. */
+  async #converse<T>(patienceMs: number, work: (dialog: Dialog) => Promise<T>): Promise<T> {
     const { signal } = this
     const dialog = this.#attributesDialog ?? (await this.#visit.enter('attributes', this.shown.root, { signal })).dialog
     this.#attributesDialog = dialog
 
     try {
-      await dialog.say(pathLists, paths)
-
-      const answer = () => dialog.hear(attributeLists)
-      return await withDeadline(this.#deps.clock, guestTimes.answerMs, 'the answer', answer, { signal })
+      return await withDeadline(this.#deps.clock, patienceMs, 'the answer', () => work(dialog), { signal })
     } catch (error) {
       dialog.channel.abort(error as Error)
       this.#attributesDialog = undefined

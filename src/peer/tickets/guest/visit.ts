@@ -66,16 +66,18 @@ export class Visit implements Disposable {
   readonly ticket: GuestTicket
   readonly #deps: DialDeps
   readonly #password: string | undefined
+  readonly #id: string
   readonly #disposal = new AbortController()
   /** The address that answered last comes first. */
   #addresses: readonly string[]
 
   /** Throws TICKET_INVALID. */
-  constructor(deps: DialDeps, pasted: string, password: string | undefined) {
+  constructor(deps: DialDeps & { random: Random }, pasted: string, password: string | undefined) {
     this.ticket = decodeGuestTicket(pasted)
     if ((password?.length ?? 0) > guestLimits.passwordCharactersMax) throw this.errorFor('wrong password')
 
     this.#deps = deps
+    this.#id = Buffer.from(deps.random.bytes(12)).toString('base64url')
     this.#password = password
     this.#addresses = this.ticket.addresses
   }
@@ -100,7 +102,7 @@ export class Visit implements Disposable {
     const signals = [this.#disposal.signal]
     if (options.signal) signals.push(options.signal)
     const signal = AbortSignal.any(signals)
-    const request = { wants, root, secret: this.ticket.secret, password: this.#password }
+    const request = { wants, root, secret: this.ticket.secret, password: this.#password, guest: this.#id }
 
     for (let round = 1; ; round++) {
       try {

@@ -2,6 +2,7 @@
 // *Attributes* are the modes and times of files, which are not in the blocks.
 
 import type { CID } from 'multiformats/cid'
+import type { Paths } from '../../../api/contents.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
 import type { Attributes } from '../../../content/files/system/disk.ts'
@@ -15,6 +16,7 @@ import type { SentFile } from '../../links/receiving.ts'
 import { attributesOfRef } from '../../operations/folders/folders.ts'
 import type { Operations } from '../../operations/in-flight.ts'
 import type { Reading } from '../../operations/reading.ts'
+import type { Deliveries } from './deliveries.ts'
 
 export type AttributesAt = (names: readonly string[]) => Promise<Attributes>
 
@@ -31,6 +33,9 @@ export interface Offer extends Pick<Link, 'secret' | 'password' | 'name' | 'isFo
     work: (reader: BlockReader, store: ServedStore) => Promise<void>,
   ): Promise<void>
   withAttributes(options: Abortable, work: (attributesAt: AttributesAt) => Promise<void>): Promise<void>
+  /** Set for a running `send`. */
+  deliveries?: Deliveries | undefined
+  unreadable?: Paths | undefined
   /** Set for an upload link, which shows nothing. */
   receive?: ((file: SentFile, options: Abortable) => Promise<unknown>) | undefined
 }

@@ -25,9 +25,12 @@ import {
   type GuestRefusal,
   type GuestRequest,
   guestAnswers,
+  guestReports,
   guestRequests,
   linkService,
   pathLists,
+  receipts,
+  type Shown,
 } from '../messages.ts'
 import { receiveFiles } from './inbox.ts'
 import type { AttributesAt, Offer } from './offer.ts'
@@ -121,7 +124,7 @@ export class Reception {
    */
   async #serveDownload(visit: Admitted): Promise<void> {
     const { dialog, offer, request, signal } = visit
-    const { secret, name, isFolder, hasAttributes } = offer
+    const { secret } = offer
     let hasAcceptedRequest = false
 
     try {
@@ -133,10 +136,10 @@ export class Reception {
       using version = this.#versions.visit(secret, root, { isCurrent: root.equals(current) })
       await offer.withBlocks(root, { signal }, async (reader, store) => {
         hasAcceptedRequest = true
-        await dialog.say(guestAnswers, { kind: 'shown', root, name, isFolder, hasAttributes })
+        await dialog.say(guestAnswers, shownOf(offer, root))
 
         if (request.wants === 'blocks') await this.#serveBlocks(visit, version.blocks, { reader, store })
-        else await offer.withAttributes({ signal }, (attributesAt) => serveAttributes(dialog, attributesAt))
+        else await offer.withAttributes({ signal }, (attributesAt) => serveAttributes(visit, attributesAt))
       })
     } catch (error) {
       if (hasAcceptedRequest) throw error
@@ -144,8 +147,8 @@ export class Reception {
     }
   }
 
-  #serveBlocks(
-    { dialog, signal }: Admitted,
+  async #serveBlocks(
+    { dialog, offer, request, signal }: Admitted,
     sharedBlocks: ShownBlocks,
     { reader, store }: { reader: BlockReader; store: ServedStore },
   ): Promise<void> {
@@ -162,14 +165,15 @@ export class Reception {
         await reader.fetchAll?.(missingCids, { linksOf: () => [], signal }).catch(missingBlock)
     }
 
-    return serveBlocks(dialog.channel, {
+    using silentGuest = request.guest === undefined ? offer.deliveries?.silentGuest() : undefined
+    await serveBlocks(dialog.channel, {
       store,
       prepare,
       mayGet: sharedBlocks.has,
       clock,
       held: this.#memoryBudgets,
       upload: throttles.upload,
-      onSent: () => {},
+      onSent: (bytes) => silentGuest?.onSent(bytes),
     })
   }
 }
@@ -182,10 +186,32 @@ function refuse(dialog: Dialog, refusal: GuestRefusal): Promise<void> {
   return dialog.say(guestAnswers, { kind: 'refused', refusal })
 }
 
-async function serveAttributes(dialog: Dialog, attributesAt: AttributesAt): Promise<void> {
+function shownOf({ name, isFolder, hasAttributes, deliveries, unreadable }: Offer, root: CID): Shown {
+  const named = unreadable && { ...unreadable, paths: unreadable.paths.slice(0, guestLimits.unreadableNamedMax) }
+  return {
+    kind: 'shown',
+    root,
+    name,
+    isFolder,
+    hasAttributes,
+    takesReports: deliveries !== undefined,
+    unreadable: named,
+  }
+}
+
+async function serveAttributes({ dialog, offer, request }: Admitted, attributesAt: AttributesAt): Promise<void> {
+  using guest = request.guest === undefined ? undefined : offer.deliveries?.reportingGuest(request.guest)
+
   while (!(await dialog.reader.atEnd())) {
-    const answers = []
     const paths = await dialog.hear(pathLists, { bytesMax: guestLimits.pathsBytesMax })
+    if (guest && paths.length === 0) {
+      const report = await dialog.hear(guestReports)
+      guest.note(report)
+      if (report.isLast) await dialog.say(receipts, 'ok')
+      continue
+    }
+
+    const answers = []
     for (const path of paths) {
       const names = path === '' ? [] : path.split('/')
       const { mode, mtimeMs } = await attributesAt(names)

@@ -1,28 +1,25 @@
-// The offer of a running `send`. Its files are hashed into a store of their own in memory, which only points to their
-// bytes. Nothing is copied, and neither the peer's store nor its cluster learns of them.
+// The offer of a running `send`. Its files are hashed into a store of their own in memory (sent-files.ts), so neither
+// the peer's store nor its cluster learns of them.
 
-import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { LinkInfo } from '../../../api/links.ts'
 import type { SendOptions, Sent } from '../../../api/tickets.ts'
 import { type Abortable, linkedController } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
-import type { Random } from '../../../base/random.ts'
-import { describe } from '../../../content/files/system/disk.ts'
+import { Scope } from '../../../base/scope.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
-import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { openMemoryStore } from '../../../content/store/memory.ts'
 import { MemoryDisk } from '../../../content/store/memory-disk.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { ServedStore } from '../../../network/exchange/loans.ts'
-import { contentsOf } from '../../gate/contents.ts'
-import { addOutgoing, type Outgoing } from '../../gate/outgoing.ts'
 import { NodeError } from '../../home/errors.ts'
 import { hashed, newSecret, requireTerms } from '../../links/link-table.ts'
 import { guestTimes } from '../limits.ts'
+import { Deliveries } from './deliveries.ts'
 import type { Issued, TicketTerms } from './issue.ts'
-import type { AttributesAt, Offer } from './offer.ts'
+import type { Offer } from './offer.ts'
+import { type GatherDeps, gatherFiles, hashFiles, type SendSource, type SentFiles } from './sent-files.ts'
 
 export interface SendingOffer extends Offer {
   /** How `link ls` shows it. Undefined until it has its ticket. */
@@ -30,22 +27,26 @@ export interface SendingOffer extends Offer {
   revoke(): void
 }
 
-interface SendingDeps {
+interface SendingDeps extends Omit<GatherDeps, 'scope'> {
   /** The offers that guests can reach, by secret. */
   offers: Map<string, SendingOffer>
   issue: (terms: TicketTerms, options: Abortable) => Promise<Issued>
   clock: Clock
-  random: Random
 }
 
-/** Yields the ticket, and then serves it until it expires, is revoked, or a guest asks for a file that has changed. */
-export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options: SendOptions): AsyncGenerator<Sent> {
+/**
+ * Yields the ticket, and then serves it until it expires, is revoked, or its only file has changed. With `once`, it also
+ * ends when a guest has all that can still be given. Throws SEND_INCOMPLETE at the end if that is not everything.
+ */
+export async function* sendOffer(deps: SendingDeps, source: SendSource, options: SendOptions): AsyncGenerator<Sent> {
   const { offers, clock, random } = deps
-  const { password, expiresMs, signal } = options
+  const { password, expiresMs, once, reports, signal } = options
   requireTerms(options, clock.nowMs())
 
+  await using scope = new Scope()
+  const files = await gatherFiles({ ...deps, scope }, source, options)
   await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
-  const { root, attributesAt, counts } = await hashFiles(store, outgoing, options)
+  const { root, attributesAt, shownPathOf, counts } = await hashFiles(store, files, options)
 
   const secret = newSecret(random)
   const { controller: ending, detach } = linkedController(signal)
@@ -54,18 +55,24 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
     ending.abort(new NodeError('LINK_ENDED', 'this ticket has ended'))
   }
 
-  let changeError: NodeError | undefined
+  let isDelivered = false
+  const deliveries = new Deliveries((guest) => {
+    isDelivered ||= guest.state === 'delivered'
+    if (once) revoke()
+  })
   const watchedStore = watchingFiles(store, (path) => {
-    changeError ??= new NodeError('LINK_ENDED', `${path ?? 'a file'} has changed, so the ticket has ended; send again`)
-    revoke()
+    deliveries.noteChanged(path === undefined ? 'a file' : shownPathOf(path))
+    if (!files.isFolder) revoke()
   })
 
   const offer: SendingOffer = {
     secret,
     password: password === undefined ? undefined : await hashed(password, random),
-    name: outgoing.name,
-    isFolder: outgoing.isFolder,
-    hasAttributes: true,
+    name: files.name,
+    isFolder: files.isFolder,
+    hasAttributes: !files.isStream,
+    deliveries,
+    unreadable: counts.unreadable,
     whileOpen: (visit, work) => work(AbortSignal.any([ending.signal, visit.signal ?? ending.signal])),
     root: async () => root,
     withBlocks: (_root, _options, work) => work(store, watchedStore),
@@ -74,24 +81,40 @@ export async function* sendOffer(deps: SendingDeps, outgoing: Outgoing, options:
   }
   offers.set(secret, offer)
   // The ticket must end even if the caller never asks for a second result.
-  const ended = untilExpiry(clock, expiresMs, ending.signal).then(revoke, revoke)
+  void untilExpiry(clock, expiresMs, ending.signal).then(revoke, revoke)
 
   try {
     const issued = await deps.issue({ secret, root, expiresMs }, { signal })
-    offer.info = infoOf(outgoing, issued, { ...options, madeMs: clock.nowMs() })
-    yield { ...issued, cid: root.toString(), ...counts }
+    offer.info = infoOf(files, issued, { ...options, madeMs: clock.nowMs() })
+    const sent = { ...issued, cid: root.toString(), ...counts }
+    yield sent
 
-    await ended
+    for await (const event of deliveries.events(ending.signal)) {
+      if (reports) yield { ...sent, ...event }
+    }
+
     signal?.throwIfAborted()
-    if (changeError) throw changeError
+    if (!(once && isDelivered)) requireNothingMissing(files, deliveries.changedPaths, sent)
   } finally {
     revoke()
     detach()
   }
 }
 
+function requireNothingMissing({ parts, isFolder }: SentFiles, changedPaths: string[], { unreadable }: Sent): void {
+  if (!isFolder && changedPaths.length > 0)
+    throw new NodeError('LINK_ENDED', `${parts[0]!.path} has changed, so the ticket has ended; send again`)
+
+  const missingCount = changedPaths.length + (unreadable?.count ?? 0)
+  if (missingCount === 0) return
+
+  const [first] = [...changedPaths, ...(unreadable?.paths ?? [])]
+  const others = missingCount > 1 ? ` and ${missingCount - 1} more` : ''
+  throw new NodeError('SEND_INCOMPLETE', `'${first}'${others} changed or could not be read, and could not be sent`)
+}
+
 function infoOf(
-  { path, name, isFolder }: Outgoing,
+  { parts, name, isFolder, isStream }: SentFiles,
   { ticket, opens, note }: Issued,
   { expiresMs, password, madeMs }: SendOptions & { madeMs: number },
 ): LinkInfo {
@@ -99,7 +122,7 @@ function infoOf(
     url: ticket,
     opens,
     expires: expiresMs === undefined ? null : new Date(expiresMs).toISOString(),
-    ref: path,
+    ref: isStream ? '-' : parts[0]!.path,
     name,
     type: isFolder ? 'directory' : 'file',
     follows: false,
@@ -131,32 +154,4 @@ function watchingFiles(store: Store, onChanged: (path: string | undefined) => vo
 async function untilExpiry(clock: Clock, expiresMs: number | undefined, signal: AbortSignal): Promise<void> {
   const endMs = expiresMs ?? Number.POSITIVE_INFINITY
   while (clock.nowMs() < endMs) await sleep(clock, Math.min(endMs - clock.nowMs(), guestTimes.poll.firstMs), signal)
-}
-
-type Counts = Pick<Sent, 'size' | 'files' | 'ignored' | 'skipped' | 'contents'>
-
-async function hashFiles(
-  store: Store,
-  outgoing: Outgoing,
-  { signal, onProgress }: SendOptions,
-): Promise<{ root: CID; attributesAt: AttributesAt; counts: Counts }> {
-  using lease = store.lease('send')
-  await using writer = store.writer(lease)
-  const how = { profile: defaultProfile, reference: true, hidden: true, signal, onProgress }
-  const added = await addOutgoing(writer, outgoing, how)
-
-  const attributesAt: AttributesAt = async (names) => {
-    const stats = added.isIncluded(names.join('/')) ? await describe(join(outgoing.path, ...names)) : undefined
-    return stats ? { mode: stats.mode & 0o777, mtimeMs: stats.mtimeMs } : {}
-  }
-
-  const contents = await contentsOf(store, added.cid, added.omissions, { signal })
-  const counts = {
-    size: added.sizeBytes,
-    files: added.files,
-    ignored: added.omissions.ignored.length,
-    skipped: added.skipped + added.misnamed,
-    ...(contents && { contents }),
-  }
-  return { root: added.cid, attributesAt, counts }
 }
