@@ -27,6 +27,7 @@ import { diskLimits } from '../limits.ts'
 import { isUnversioned } from '../moves/remote/leftovers.ts'
 import type { DiskParts } from '../parts.ts'
 import { toBeRead } from './bit-rot.ts'
+import { ClosedRenames } from './closed-renames.ts'
 import { type Displacer, isIncluded } from './displacer.ts'
 import { fateOf, needsHash } from './existing-files.ts'
 
@@ -38,6 +39,8 @@ export interface Walk extends Abortable {
   isSameRoot: boolean
   /** The move that brought the folder to this directory, if any. */
   relocation: Relocation | undefined
+  /** The paths to which something was renamed while the folder was closed. They are left to the scan. */
+  renamedTo?: ReadonlySet<string>
 }
 
 /** What is known about an existing path before its content is read. */
@@ -61,6 +64,20 @@ export class BaselineWalk {
     this.#deps = deps
     this.#options = options
     this.#displacer = displacer
+  }
+
+  /** Indexes the old paths of what was renamed while the folder was closed, and returns the new paths. */
+  async indexRenamed(walk: Walk): Promise<ReadonlySet<string>> {
+    // A receive-only folder shares no renames.
+    if (!walk.isSameRoot || this.#options.mode === 'receive') return new Set()
+
+    const hash = (path: string, diskStat: FileStat) => this.#hash(path, diskStat, walk).catch(leaveUnhashed(walk))
+    const renames = new ClosedRenames(this.#deps, walk, hash)
+    await renames.find()
+
+    for (const entries of chunksOf(renames.origins.values(), statsAtOnce))
+      await this.#deps.index.write(entries.map((entry) => this.#indexForRereading(entry)))
+    return renames.newPaths
   }
 
   /** Compares a directory recursively. Returns true if it contains something that will be shared. */
@@ -87,6 +104,8 @@ export class BaselineWalk {
 
         // A path that is already indexed or held needs no decision.
         if (entry || held.has(path)) continue
+        // A file that has replaced another needs the entry of that one.
+        if (walk.renamedTo?.has(path) && !walk.closed.get(path)) continue
 
         const retainedVersions = versions.get(nameOf(path))!
         changes.push(...(await this.#changesFor(inspected, { retainedVersions, hasSharedContents }, walk)))

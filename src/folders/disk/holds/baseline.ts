@@ -1,6 +1,7 @@
 // The baseline compares the files that are already in a directory with the folder, before the first scan. Without it,
 // deleted files would return and old copies would displace current ones. It fills the file index, holds files and makes
-// conflict copies (see baseline-walk.ts). It deletes nothing, and can be repeated after a crash.
+// conflict copies (see baseline-walk.ts). It deletes nothing, and can be repeated after a crash. Renames that were made
+// while the folder was closed carry over (closed-renames.ts).
 //
 // - The *index* has the last known state of each path. The *closed index* is the one that was saved when the folder was
 //   last closed.
@@ -67,7 +68,8 @@ export class Baseline {
         closed.rootIdentity?.fingerprint === index.rootIdentity?.fingerprint
       const wasMovedByPotluck = relocation?.way === 'copy' || relocation?.way === 'rename'
       const isSameRoot = hasSameFingerprint || wasMovedByPotluck
-      await this.#walk.compare('', { shared, closed, isSameRoot, relocation, signal })
+      const walk = { shared, closed, isSameRoot, relocation, signal }
+      await this.#walk.compare('', { ...walk, renamedTo: await this.#walk.indexRenamed(walk) })
 
       if (closed.hasIgnoreRecords) await index.write([{ hasIgnoreRecords: true }])
 
