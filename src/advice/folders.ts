@@ -7,6 +7,14 @@ export const seeStatus = `'${commands.folderStatus()}' says why`
 
 export const findUnknown = `'${commands.folderLs()}' lists the folders that this machine may read. For a private folder, run '${commands.folderGrant('NAME', 'MACHINE')}' on a machine that can write to it; for a removed folder, run '${commands.pinRestore('NAME')}'`
 
+/** For an unknown folder whose name may be a folder's name followed by a path, which `link` and `get` take. */
+export function splitPath(name: string): string {
+  const [, folder, path] = /^([^/.~][^/]*)\/(.+)$/.exec(name) ?? []
+  if (!folder || !path) return ''
+
+  return `a path in a folder is a separate argument, as in '${commands.folderVersions(folder, path)}'. `
+}
+
 export const awaitScan = `try again after '${commands.wait()}', or see '${commands.folderStatus()}'`
 
 export const seeList = `see '${commands.folderLs()}'`

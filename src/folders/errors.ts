@@ -39,5 +39,6 @@ export function nothingThen(names: readonly string[]): FoldersError {
 }
 
 export function unknownFolder(name: string): FoldersError {
-  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}' here; ${folderAdvice.findUnknown}`)
+  const advice = folderAdvice.splitPath(name) + folderAdvice.findUnknown
+  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}' here; ${advice}`)
 }

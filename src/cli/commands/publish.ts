@@ -2,6 +2,8 @@
 import * as commands from '../../advice/commands.ts'
 import { namedPathsMax } from '../../api/contents.ts'
 import type { Published, PublishOutcome } from '../../api/publishing.ts'
+import { useFallback } from '../../base/failures.ts'
+import { parseCid } from '../../core/cid.ts'
 import { counted } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { askLine } from '../ask.ts'
@@ -43,10 +45,11 @@ export const registerPublish: Register = (parent) => {
   define(parent, {
     name: 'unpublish',
     args: '<cid>',
-    summary: 'stop serving published content; it stays pinned, and those who have fetched it keep their copies',
-    examples: ['potluck unpublish bafy…'],
-    action: onPeer(async ({ peer, output, signal }, [cid = '']) => {
-      const ended = await peer.unpublish(cid, { signal })
+    summary:
+      'stop serving a published CID, listed name or path; it stays pinned, and those who have fetched it keep it',
+    examples: ['potluck unpublish bafy…', 'potluck unpublish photos/summer'],
+    action: onPeer(async ({ peer, output, signal }, [given = '']) => {
+      const ended = await peer.unpublish(await publishedCidOf({ peer, output, signal }, given), { signal })
 
       await output.result(ended, `${ended.cid}  is no longer published`)
       output.say(`those who have fetched it keep their copies; it stays pinned until '${commands.pinRm(ended.cid)}'`)
@@ -69,6 +72,22 @@ export const registerPublish: Register = (parent) => {
       if (provided.note) output.say(`note: ${provided.note}`)
     },
   })
+}
+
+/** The CID that was published under a listed name or from a path. Other text is returned, for the peer to judge. */
+async function publishedCidOf({ peer, signal }: OnPeer, given: string): Promise<string> {
+  if (parseCid(given.trim())) return given
+
+  const all = await Array.fromAsync(peer.publishList({ signal }))
+  let matches = all.filter(({ ref }) => ref === given)
+  if (matches.length === 0 && all.length > 0) {
+    const now = await peer.publish(given, { ...cwdFor(given), dryRun: true, signal }).catch(useFallback)
+    matches = all.filter(({ cid, ref }) => cid === now?.cid || ref === now?.ref)
+  }
+
+  if (matches.length <= 1) return matches[0]?.cid ?? given
+  const versions = matches.map(({ cid, since }) => `${cid} (${since.slice(0, 10)})`).join(', ')
+  throw new NodeError('REQUEST_INVALID', `'${given}' is published in several versions; give one of ${versions}`)
 }
 
 async function publish(on: OnPeer, ref: string, { mustAsk }: { mustAsk: boolean }): Promise<void> {
