@@ -40,6 +40,13 @@ const link = object({
 })
 export type LinkInfo = TypeOf<typeof link>
 
+const kind = object({
+  opens: nullable(word(reaches), 'who could open it; null if it cannot be made'),
+  why: optional(text('why it cannot be made')),
+})
+const kinds = object({ direct: kind, web: kind, ticket: kind, hasHub: flag('a hub is known, connected or not') })
+export type LinkKinds = TypeOf<typeof kinds>
+
 export const linkOperations = {
   create: operation({
     path: 'link',
@@ -67,6 +74,12 @@ export const linkOperations = {
     allows: 'read',
     gives: 'many',
     result: link,
+  }),
+  kinds: operation({
+    path: 'link/kinds',
+    summary: 'Say who could open each kind of link, without making one; a ticket is tested only when it is made',
+    allows: 'read',
+    result: kinds,
   }),
   remove: operation({
     path: 'link/rm',

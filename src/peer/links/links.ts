@@ -20,6 +20,7 @@ import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
 import { refPrefix } from '../gate/argument.ts'
 import type { Admitted } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
+import { linkKinds } from './kinds.ts'
 import { linkTimes } from './limits.ts'
 import { LinkContent } from './link-content.ts'
 import { draftLink, type LinkOptions } from './link-draft.ts'
@@ -128,6 +129,9 @@ export class Links extends WakeableWorker implements PeerLinks {
 
     return infoOf(link, base)
   }
+
+  kinds: PeerLinks['kinds'] = (options = {}) =>
+    this.#deps.operations.run(options, (signal) => linkKinds(this.#deps, { signal }))
 
   list: PeerLinks['list'] = (options = {}) => this.#deps.operations.stream(options, (signal) => this.#list(signal))
 

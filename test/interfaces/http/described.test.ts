@@ -69,6 +69,7 @@ test('every operation answers as it is described', async () => {
     'name/resolve': { name: peer.identity().peerId },
     'name/rm': { name: 'a/b' },
     'link/ls': {},
+    'link/kinds': {},
     status: {},
     members: {},
     peers: {},

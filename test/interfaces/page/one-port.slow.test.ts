@@ -67,7 +67,7 @@ async function browse(origin) {
   await page.keyboard.press('Escape')
   await put(`through ${port}.txt`, '')
   await page.getByText(`through ${port}.txt`).click()
-  await page.getByRole('dialog').getByRole('button', { name: 'Link', exact: true }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Share', exact: true }).click()
   await page.getByRole('button', { name: 'Create the link' }).click()
   await page.getByRole('button', { name: 'Copy' }).click()
   await page.getByText('Link copied').waitFor()

@@ -52,7 +52,7 @@ test('a user visits each view, adds a machine, ends a link, and renames this mac
   await page.reload()
   await open('Folders')
   await page.getByRole('link', { name: /^photos/ }).click()
-  await page.getByRole('button', { name: 'Link', exact: true }).click()
+  await page.getByRole('button', { name: 'Share', exact: true }).click()
   await page.getByRole('button', { name: 'Create the link' }).click()
   await page.getByText('This link opens only on the machine that runs potluck.').waitFor()
   const [link] = await Array.fromAsync(peer.links.list())

@@ -1,6 +1,6 @@
 // Tickets, web links and published content in the page. POTLUCK_TEST_SCREENSHOTS names a directory for pictures of it.
 import assert from 'node:assert/strict'
-import { readFile, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
@@ -34,7 +34,7 @@ async function checkLayout(page, name) {
 }
 
 test('a ticket from the dialog works until it is revoked in the list', { skip }, async () => {
-  const page = await openDialog('Link', /^Ticket/)
+  const page = await openDialog('Share', /^Ticket/)
   await page.getByLabel('Password (optional)').fill('rye')
   await checkLayout(page, 'kinds')
   await press(page, 'Create the ticket')
@@ -55,6 +55,25 @@ test('a ticket from the dialog works until it is revoked in the list', { skip },
   await assert.rejects(get('again'), { code: 'LINK_ENDED' })
 })
 
+test('the dialog preselects the kind that another person can open', { skip }, async (t) => {
+  t.mock.method(viewer.peer.rpc.deps.needOnline().host.network, 'addresses', () => ['/ip4/192.168.1.7/tcp/4001'])
+  const { page } = await viewer.look()
+  await visit(page, /^notes/)
+  await press(page, 'Share')
+  assert.ok(await page.getByRole('radio', { name: /^Ticket.*only in your local network/ }).isChecked())
+  await checkLayout(page, 'preselected')
+})
+
+test("a folder's page says where it is on this disk", { skip }, async () => {
+  const path = join(viewer.directory, 'on-disk')
+  await mkdir(path)
+  await viewer.peer.folders.share(path)
+  const { page } = await viewer.look()
+  await visit(page, /^on-disk/)
+  await page.getByText(/^On this machine in .*on-disk$/).waitFor()
+  await checkLayout(page, 'path')
+})
+
 test('a new link says what it includes and leaves out, and the list has its present path', { skip }, async () => {
   const { folders, links } = viewer.peer
   await folders.create('site')
@@ -65,7 +84,7 @@ test('a new link says what it includes and leaves out, and the list has its pres
 
   const { page } = await viewer.look()
   await visit(page, /^site/)
-  await press(page, 'Link')
+  await press(page, 'Share')
   await press(page, 'Create the link')
   await page.getByText('It includes hidden names: .potluckignore, public/.env').waitFor()
   await page.getByText('Left out, because the folder ignores them: public/id.key').waitFor()
@@ -104,14 +123,21 @@ test('without a gateway, a ticket is not shown as a URL', { skip }, async (t) =>
 
 test('a web link needs a hub, and says that the hub sees the content', { skip }, async (t) => {
   t.after(answerVisits(viewer.peer))
-  const page = await openDialog('Link', /^Web link.*hub sees the content/)
-  await press(page, 'Create the link')
-  await page.getByText('A web link needs a hub').waitFor()
+  const page = await openDialog('Share', /^Direct link.*only on this machine/)
+  assert.ok(await page.getByRole('radio', { name: /^Web link.*Not available.*you have none. A hub is/ }).isDisabled())
   await checkLayout(page, 'no-hub')
+  await page.keyboard.press('Escape')
 
   await using hub = await invited(viewer.peer, { hub: true }, { hub: true })
-  await hub.config('hub.links', 'true')
   await viewer.peer.connect(hub.identity().addresses[0])
+  await press(page, 'Share')
+  await page.getByRole('radio', { name: /^Web link.*Not available.*hub.links/ }).waitFor()
+  await checkLayout(page, 'hub-off')
+  await page.keyboard.press('Escape')
+
+  await hub.config('hub.links', 'true')
+  await press(page, 'Share')
+  await page.getByRole('radio', { name: /^Web link.*hub sees the content/ }).check()
   await press(page, 'Create the link')
   const url = await page.getByRole('textbox', { name: 'Link' }).inputValue()
   assert.match(url, /\/at\//)

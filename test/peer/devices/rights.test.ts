@@ -71,7 +71,7 @@ const denied = `
   folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close
   folder/snapshot folder/snapshot/ls folder/snapshot/rm folder/locks folder/hidden folder/dismiss
   kit/create kit/ls kit/check kit/confirm kit/revoke kit/restore
-  key/create key/ls key/keep key/rm link link/ls link/rm activity content space settings
+  key/create key/ls key/keep key/rm link link/kinds link/ls link/rm activity content space settings
   send send/to follow/ls follow/rm publish publish/all publish/ls unpublish provide import/kubo
   setup risk service/status service/install service/remove alerts/test alerts/dismiss disk/add disk/ls mount/add mount/ls mount/remove disk/remove
 `

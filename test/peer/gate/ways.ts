@@ -85,5 +85,5 @@ export const others = {
     commands: ['name publish'],
   },
   'announces a CID that is public already': { routes: ['provide'], commands: ['provide'] },
-  'lists or signs in': { routes: ['link/ls', 'publish/ls', 'ui'], commands: [] },
+  'lists or signs in': { routes: ['link/ls', 'link/kinds', 'publish/ls', 'ui'], commands: [] },
 }

@@ -43,7 +43,7 @@ export function Option({ label, hint, checked, onChange, group, ...rest }) {
   `
 }
 
-/** @param {{ legend: string, options: { value: string, label: string, hint?: string }[], value: string, onChange: (value: string) => void }} props */
+/** @param {{ legend: string, options: { value: string, label: string, hint?: string, disabled?: boolean }[], value: string, onChange: (value: string) => void }} props */
 export function Choice({ legend, options, value, onChange }) {
   const group = useId()
   return html`
@@ -56,6 +56,7 @@ export function Choice({ legend, options, value, onChange }) {
             group=${group}
             label=${option.label}
             hint=${option.hint}
+            disabled=${option.disabled}
             checked=${option.value === value}
             onChange=${() => onChange(option.value)}
           />`,

@@ -189,7 +189,7 @@ function storageDetails(folder, kind) {
   const { keep } = folder.keepLimit ?? folder
 
   return html`
-    ${notSynchronized}
+    ${notSynchronized || html`<span class="quiet detail wraps">On this machine in ${folder.path}</span>`}
     ${kind && detail(`${kind}${readBy}`)}
     ${detail(`Versions kept for ${keep}`)}
   `

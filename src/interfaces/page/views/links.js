@@ -17,6 +17,7 @@ import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { counted, dateText, sentence, sizeText } from '../words.js'
 import { LinkContents } from './link-contents.js'
+import { hubNotice, kindOptions, widestKind } from './link-kinds.js'
 import { PublishedList } from './published.js'
 import { Ticket } from './ticket.js'
 
@@ -146,8 +147,6 @@ function hubBanner(url) {
 const internetHint = () =>
   html`<p class="quiet">To share it over the internet, create a web link, or put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`
 
-const hubNotice = 'The hub sees the content and any password.'
-
 const reachText = {
   everybody: 'Anyone who has this link can open it.',
   home: 'Anyone on your local network who has this link can open it.',
@@ -221,12 +220,6 @@ function CloseToHome({ links, onChange }) {
   return html`<p class="banner"><span>Links are open to your local network.</span><${Act} run=${close}>Turn off<//></p>`
 }
 
-const kinds = [
-  { value: 'direct', label: 'Direct link', hint: 'For a browser that can reach this machine.' },
-  { value: 'web', label: 'Web link', hint: `For any browser, through your hub. ${hubNotice}` },
-  { value: 'ticket', label: 'Ticket', hint: 'For a person who has potluck. A hub on the way cannot read the content.' },
-]
-
 const spans = [
   { label: 'A day', days: 1 },
   { label: 'A week', days: 7 },
@@ -239,10 +232,14 @@ const dayMs = 86_400_000
 /** The dialog that creates a link to `linkTo` and then shows it. `name` is the title that visitors see. */
 function MakeLink({ linkTo, name, upload, onClose }) {
   const [maxSize, setMaxSize] = useState('1 GB')
-  const [kind, setKind] = useState('direct')
+  const [kinds, setKinds] = useState()
+  const [chosenKind, setKind] = useState()
   const [link, setLink] = useState()
   const [days, setDays] = useState(7)
   const [password, setPassword] = useState('')
+
+  useEffect(() => void ask('link/kinds').then(setKinds, sayWrong), [])
+  const kind = chosenKind ?? (kinds && widestKind(kinds))
 
   const make = async () => {
     const request = linkRequest({ linkTo, name, days, kind, password, upload, maxSize })
@@ -266,7 +263,8 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   return html`
     <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}>
       ${upload ? uploadTerms : downloadTerms}
-      <${Choice} legend="Kind of link" options=${kinds} value=${kind} onChange=${setKind} />
+      ${!kinds && html`<p class="quiet" role="status">Checking who can reach this machine …</p>`}
+      ${kinds && html`<${Choice} legend="Kind of link" options=${kindOptions(kinds)} value=${kind} onChange=${setKind} />`}
       <label>
         Valid for
         <select value=${days} onChange=${(event) => setDays(Number(event.target.value))}>
@@ -277,7 +275,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
         Password (optional)
         <input type="text" autocomplete="off" value=${password} onInput=${(event) => setPassword(event.target.value)} />
       </label>
-      <div class="buttons"><${Act} key=${kind} class="main" run=${make}>Create the ${kind === 'ticket' ? 'ticket' : 'link'}<//></div>
+      ${kind && html`<div class="buttons"><${Act} key=${kind} class="main" run=${make}>Create the ${kind === 'ticket' ? 'ticket' : 'link'}<//></div>`}
     <//>
   `
 }
@@ -297,7 +295,7 @@ export function LinkButton({ linkTo, name, upload = false }) {
   const [isOpen, open] = useState(false)
   if (useDevice()) return undefined
   return html`
-    <button onClick=${() => open(true)}><${Icon} name="link" />${upload ? 'Ask for files' : 'Link'}</button>
+    <button onClick=${() => open(true)}><${Icon} name="link" />${upload ? 'Ask for files' : 'Share'}</button>
     ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} upload=${upload} onClose=${() => open(false)} />`}
   `
 }

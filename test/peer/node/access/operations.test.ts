@@ -163,6 +163,7 @@ const rows: Record<string, Row> = {
   'keys.keep': ['admins', folder],
   'keys.remove': ['members', folder],
   'links.create': ['members', ref, 'API_FAILED'],
+  'links.kinds': ['members'],
   'links.list': ['listed'],
   send: ['members', (context) => [directory(context, 'sent')]],
   sendTo: ['members', (context) => [directory(context, 'sent'), 'none'], 'TICKET_INVALID'],
