@@ -57,7 +57,9 @@ const sent = object({
 export type Sent = TypeOf<typeof sent>
 
 const uploaded = object({
-  files: count('including those of an interrupted attempt'),
+  files: count('including those of an earlier call'),
+  earlier: optional(count('files that an earlier call has sent, and this one has not')),
+  flat: optional(flag("the link's owner runs a release before 0.7.0, and has kept neither directories nor times")),
   size: count('bytes sent by this call'),
   ignored,
   leftOut: optional(leftOut),
@@ -95,10 +97,19 @@ export const ticketOperations = {
   }),
   sendTo: operation({
     path: 'send/to',
-    summary: "Add files to another person's folder, with the ticket of an upload link",
+    summary: "Add paths or the body of the request to another person's folder, with the ticket of an upload link",
     allows: 'write',
-    positional: positional<[path: string, ticket: string]>({ path: source, ticket: text() }),
-    options: { password: optional(text("the link's password")) },
+    positional: positional<[path: string | AsyncIterable<Uint8Array>, ticket: string]>({
+      path: source,
+      ticket: text(),
+    }),
+    body: 'path',
+    options: {
+      also: optional(list(source, 'further paths')),
+      name: optional(text('the name under which it arrives; for several paths, a directory around them')),
+      notFlat: optional(flag('fail with LINK_FLAT before anything is sent, if the result would be `flat`')),
+      password: optional(text("the link's password")),
+    },
     result: uploaded,
   }),
   follows: {

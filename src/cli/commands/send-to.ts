@@ -1,6 +1,8 @@
 // `potluck send --to`: adds files to another person's folder, with the ticket of an upload link. It works with or
 // without a running peer.
 import { resolve } from 'node:path'
+import type { Uploaded } from '../../api/tickets.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { passwordFlag } from '../ask.ts'
@@ -12,27 +14,47 @@ const refusedListedMax = 5
 
 export async function sendTo(context: Context, paths: string[], flags: Record<string, unknown>): Promise<void> {
   const { output, signal } = context
-  const unused = ['expires', 'listen', 'rendezvous', 'once', 'name'].find((key) => flags[key] !== undefined)
+  const unused = ['expires', 'listen', 'rendezvous', 'once'].find((key) => flags[key] !== undefined)
   if (unused) throw new NodeError('REQUEST_INVALID', `--${unused} cannot be used with --to`)
 
-  if (paths.length > 1 || paths[0] === '-') throw new NodeError('REQUEST_INVALID', '--to takes one path')
+  const isPiped = paths[0] === '-'
+  if (isPiped && flags.to === '-')
+    throw new NodeError('REQUEST_INVALID', 'stdin cannot be both the file and the ticket')
 
-  const path = resolve(paths[0]!)
-  const isStdinTaken = flags.to === '-'
-  const ticket = isStdinTaken ? await (await import('../ask-ticket.ts')).askTicket(signal) : String(flags.to)
-  const options = { password: await passwordFlag(flags, signal, { isStdinTaken }), signal, onProgress: output.progress }
+  const [path, ...also] = paths.map((given) => resolve(given))
+  const source = isPiped ? process.stdin : path!
+  const ticket = flags.to === '-' ? await (await import('../ask-ticket.ts')).askTicket(signal) : String(flags.to)
+  const options = {
+    ...(also.length > 0 && { also }),
+    name: flags.name as string | undefined,
+    password: await passwordFlag(flags, signal, { isStdinTaken: isPiped || flags.to === '-' }),
+    signal,
+    onProgress: output.progress,
+  }
+
   await using peer = await context.peerIfRunning()
   if (!peer) await context.requireOwner()
-  const uploaded = peer
-    ? await peer.sendTo(path, ticket, options)
-    : await (await import('../../peer/tickets/standalone.ts')).uploadAlone(context.home, path, ticket, options)
+  const upload = async (notFlat: boolean): Promise<Uploaded> => {
+    const all = { ...options, ...(notFlat && { notFlat }) }
+    if (peer) return await peer.sendTo(source, ticket, all)
+    return await (await import('../../peer/tickets/standalone.ts')).uploadAlone(context.home, source, ticket, all)
+  }
 
-  const { files, size, refused } = uploaded
+  // A stream has neither a directory nor a time to lose.
+  const uploaded = await upload(!isPiped).catch((error: unknown) => {
+    if (codeOf(error) !== 'LINK_FLAT') throw error
+    output.warn(`${sentenceOf(error)}: the files will arrive side by side`)
+    return upload(false)
+  })
+
+  const { files, size, earlier = 0, refused } = uploaded
   await output.result(uploaded, `${counted(files, 'file')}, ${formatSize(size)}, sent into the link's directory`)
-  if (files > 1) output.say('they arrive side by side, without their directories')
+  if (earlier > 0) output.say(`not sent again: ${counted(earlier, 'file')} that had arrived with this ticket before`)
   if (uploaded.leftOut) for (const line of ignoredLines(uploaded.leftOut)) output.say(line)
 
   const listed = refused.slice(0, refusedListedMax).map((name) => `\n  ${oneLine(name)}`)
   if (listed.length > 0)
-    output.warn(`${refused.length} not sent, since a link takes no hidden or special files:${listed.join('')}`)
+    output.warn(
+      `${refused.length} not sent, since a link takes no hidden or special files, and none that its folder ignores:${listed.join('')}`,
+    )
 }

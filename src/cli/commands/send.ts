@@ -31,7 +31,7 @@ export const registerSend: Register = (parent) => {
     summary:
       "print a ticket for files or directories, and serve it until interrupted; '-' is stdin; it needs no running peer",
     flags: [
-      ['--to <ticket>', "add the files, without their directories, to the folder of an upload link's ticket"],
+      ['--to <ticket>', "add the paths to the folder of an upload link's ticket"],
       ['--once', 'stop when the first guest has everything'],
       ['--name <name>', "the name under which it arrives (default: its own; 'files' for several; 'stdin')"],
       ['--expires <time>', 'stop after a duration or on a date, such as 2h'],

@@ -36,6 +36,7 @@ export type NodeErrorCode =
   | 'KEY_UNKNOWN'
   | 'KIT_UNKNOWN'
   | 'LINK_ENDED'
+  | 'LINK_FLAT'
   | 'LINK_FULL'
   | 'LINK_PASSWORD'
   | 'IMPORT_INCOMPLETE'
@@ -324,6 +325,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   INVITE_REFUSED: [refused, 403],
   JOIN_UNREACHED: [unavailable, 502],
   LINK_ENDED: [notFound, 410],
+  LINK_FLAT: [failed, 409],
   LINK_FULL: [failed, 413],
   IMPORT_INCOMPLETE: [failed, 502],
   KUBO_REFUSED: [failed, 502],

@@ -28,6 +28,7 @@ const inbox = map('inbox', {
   maxBytes: count('size'),
   bytes: count('size'),
   files: count('number of files'),
+  directories: maybe(count('number of directories')),
 })
 export type Inbox = TypeOf<typeof inbox>
 

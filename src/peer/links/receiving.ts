@@ -6,23 +6,22 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { Lru } from '../../base/lru.ts'
 import { Turns } from '../../base/turns.ts'
 import { addStream } from '../../content/files/add/add.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
-import { foldedName } from '../../content/files/write/names.ts'
 import { isName } from '../../content/records/names.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { givenSize } from '../../core/units.ts'
-import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
+import { isNeverShared } from '../../folders/ignore/left-out.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import { modeAfter } from '../../folders/map/attributes.ts'
-import { originalOf } from '../../folders/map/conflict-names.ts'
-import { fileTimeOf } from '../../folders/map/dates.ts'
 import { markOf, newMark } from '../../folders/map/item-marks.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { Item } from '../../folders/types.ts'
 import type { Admitted, SharingGate } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import { newPath, pathOf, writable } from '../operations/folders/files.ts'
@@ -31,12 +30,13 @@ import { placeArrival } from '../operations/folders/naming.ts'
 import { Targets } from '../operations/folders/targets.ts'
 import { followInbox } from './link-item.ts'
 import type { Inbox, Link } from './link-table.ts'
+import { parseUploadPath, uploadTimeOf } from './upload-path.ts'
 
 export const inboxLimits = {
   /** The default size limit and lifetime: enough for the photos of a party, and for people to send them. */
   defaultBytes: 1e9,
   defaultMs: 7 * 86_400_000,
-  /** Files per link. Empty files use none of the size limit, but each is a folder entry on every machine. */
+  /** Files and directories per link. Empty ones use none of the size limit, but each is a folder entry on every machine. */
   filesMax: 10_000,
   /** Uploads to one link at a time; a browser sends one. */
   atATimeMax: 8,
@@ -60,17 +60,28 @@ interface LinkRows {
 }
 
 export interface SentFile {
+  /** The path below the link's directory, with slashes. */
   name: string
-  content: AsyncIterable<Uint8Array>
+  /** A directory has none. */
+  content?: AsyncIterable<Uint8Array> | undefined
   /** The size that the sender has declared. */
   sizeBytes?: number | undefined
+  mtimeMs?: number | undefined
 }
 
 interface StoredContent {
-  name: string
   cid: CID
   sizeBytes: number
   dagBytes: number
+  mtimeMs: number
+}
+
+/** An upload in progress. */
+interface Upload {
+  names: string[]
+  isDirectory: boolean
+  /** The bytes that count against the limit: the declared size, or more once more have arrived. */
+  bytes: number
 }
 
 export class Receiving {
@@ -81,7 +92,12 @@ export class Receiving {
   readonly #rowTurns = new Turns()
   readonly #startedMs: number
   /** The uploads in progress, by the link's secret. They are not yet included in the link's stored totals. */
-  readonly #underWay = new Map<string, Set<{ bytes: number }>>()
+  readonly #underWay = new Map<string, Set<Upload>>()
+  /**
+   * The directories that links have counted, each as the link's secret and the path. Counting only those that the
+   * folder lacks would tell a sender which it has. One that is forgotten counts again.
+   */
+  readonly #counted = new Lru<string, true>(inboxLimits.filesMax)
 
   constructor(deps: ReceivingDeps, links: LinkRows) {
     this.#deps = deps
@@ -115,7 +131,8 @@ export class Receiving {
       if (path.length > 0) newPath(path.join('/'), limits.pathDepthMax - 1)
       const { above } = await new Targets(writable(folder), this.#listings).directory(path)
       const directory = above.join('/')
-      const inbox = { folder: name, folderId: folder.options.id, directory, maxBytes, bytes: 0, files: 0 }
+      const totals = { bytes: 0, files: 0, directories: 0 }
+      const inbox = { folder: name, folderId: folder.options.id, directory, maxBytes, ...totals }
       if (directory === '') return { inbox, item: undefined }
 
       const unmade = newMark(undefined, { isFolder: true, sinceMs: Math.floor(this.#deps.clock.nowMs()) })
@@ -172,14 +189,13 @@ export class Receiving {
 
   /** Returns the file's size once it is durable. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */
   async receive(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
-    requireHarmless(file.name)
+    const names = parseUploadPath(file.name)
 
     const uploads = this.#underWay.get(secret) ?? new Set()
     if (uploads.size >= inboxLimits.atATimeMax)
       throw new NodeError('UPLOADS_FULL', 'too many files are being sent to this link; try again later')
 
-    // The bytes that count against the limit: the declared size, or more once more have arrived.
-    const progress = { bytes: file.sizeBytes ?? 0 }
+    const progress = { names, isDirectory: !file.content, bytes: file.sizeBytes ?? 0 }
     this.#underWay.set(secret, uploads.add(progress))
 
     try {
@@ -193,13 +209,21 @@ export class Receiving {
     }
   }
 
-  async #receive(secret: string, file: SentFile, progress: { bytes: number }, signal: AbortSignal): Promise<number> {
-    const { requireRoom } = this.#deps
+  async #receive(secret: string, file: SentFile, progress: Upload, signal: AbortSignal): Promise<number> {
+    const { requireRoom, clock } = this.#deps
     const inbox = this.#requireWithinLimits(secret)
-    const { store } = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
-    await this.#requireDirectory(secret, signal)
+    const folder = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
+    const path = [...(await this.#requireDirectory(secret, signal)), ...progress.names]
+    await this.#requireShared(folder, path, progress, signal)
     await requireRoom(progress.bytes)
 
+    if (!file.content) {
+      await this.#addToTotals(secret, progress, 0)
+      await this.#addToFolder(secret, inbox, progress, undefined, signal)
+      return 0
+    }
+
+    const { store } = folder
     using lease = store.lease('upload to a link')
     await using writer = store.writer(lease)
     const content = this.#withLimitChecks(secret, file.content, progress)
@@ -208,8 +232,27 @@ export class Receiving {
 
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
     await this.#addToTotals(secret, progress, sizeBytes)
-    await this.#addToFolder(secret, inbox, { name: file.name, cid, sizeBytes, dagBytes }, signal)
+    const mtimeMs = uploadTimeOf(file.mtimeMs, clock.nowMs())
+    await this.#addToFolder(secret, inbox, progress, { cid, sizeBytes, dagBytes, mtimeMs }, signal)
     return sizeBytes
+  }
+
+  /** Throws NAME_INVALID for a path that the folder cannot have, or that it ignores, so that no disk would get it. */
+  async #requireShared(folder: OpenFolder, names: string[], upload: Upload, signal: AbortSignal): Promise<void> {
+    const path = newPath(names.join('/')).join('/')
+    const view = await this.#viewOf(folder.options.name, folder, signal)
+    const unstorable = await folder.state.admitPaths([path], { signal })
+
+    // The errors of `admitPaths` quote the link's directory, which a sender must not learn.
+    if (isNeverShared(path) || view.ignores(path, upload.isDirectory) || unstorable.size > 0)
+      throw new FilesError('NAME_INVALID', 'the folder of this link does not take this name')
+  }
+
+  /** The keys in `#counted` of an upload's directories that its link has not counted yet. */
+  #uncounted(secret: string, { names, isDirectory }: Upload): string[] {
+    const directories = isDirectory ? names : names.slice(0, -1)
+    const keys = directories.map((_, at) => [secret, ...directories.slice(0, at + 1)].join('/'))
+    return keys.filter((key) => !this.#counted.get(key))
   }
 
   /** The present path of a link's directory. Throws LINK_ENDED. */
@@ -222,12 +265,18 @@ export class Receiving {
   }
 
   /** Moves an upload from those in progress to the link's stored totals. */
-  #addToTotals(secret: string, progress: { bytes: number }, sizeBytes: number): Promise<void> {
+  #addToTotals(secret: string, progress: Upload, sizeBytes: number): Promise<void> {
     return this.#rowTurns.run(async () => {
       const inbox = this.#requireWithinLimits(secret)
-      const { bytes, files } = inbox
-      const link = this.#links.find(secret)!
-      await this.#links.put({ ...link, inbox: { ...inbox, bytes: bytes + sizeBytes, files: files + 1 } })
+      const uncounted = this.#uncounted(secret, progress)
+      const totals = {
+        bytes: inbox.bytes + sizeBytes,
+        files: inbox.files + (progress.isDirectory ? 0 : 1),
+        directories: (inbox.directories ?? 0) + uncounted.length,
+      }
+
+      await this.#links.put({ ...this.#links.find(secret)!, inbox: { ...inbox, ...totals } })
+      for (const key of uncounted) this.#counted.set(key, true)
       this.#underWay.get(secret)!.delete(progress)
     })
   }
@@ -235,30 +284,39 @@ export class Receiving {
   #addToFolder(
     secret: string,
     inbox: Inbox,
-    { name: sentName, ...content }: StoredContent,
+    upload: Upload,
+    content: StoredContent | undefined,
     signal: AbortSignal,
   ): Promise<void> {
-    const { needFolders, clock } = this.#deps
-    const { cid } = content
-
-    return needFolders().write(inbox.folder, signal, async (folder) => {
+    return this.#deps.needFolders().write(inbox.folder, signal, async (folder) => {
       const targets = new Targets(requireAccepting(inbox, folder), this.#listings)
-      const { above, contents } = await targets.directory(await this.#requireDirectory(secret, signal))
+      const directories = content ? upload.names.slice(0, -1) : upload.names
+      const top = await this.#requireDirectory(secret, signal)
+      const { above, contents } = await targets.directoryBeside(top, directories)
+
+      // The path is checked again, because a number or another spelling may match an ignore rule.
+      const put = async (names: string[], item: Item): Promise<void> => {
+        await this.#requireShared(folder, names, upload, signal)
+        await folder.state.put([{ names, before: null, item }], { signal, protectsRules: true })
+      }
+
+      if (!content) {
+        const exists = await folder.state.nodes.shownAt(folder.state.state.top, above)
+        return exists ? undefined : await put(above, { type: 'folder', mode: 0o755 })
+      }
 
       // Choose a free name. The outcome is 'skipped' if the directory already has this file.
-      const { name, outcome } = placeArrival(contents, { name: sentName, cid: cid.toString() })
-      if (outcome === 'skipped') return await folder.state.keepContent([cid], { signal })
+      const { name, outcome } = placeArrival(contents, { name: upload.names.at(-1)!, cid: content.cid.toString() })
+      if (outcome === 'skipped') return await folder.state.keepContent([content.cid], { signal })
 
-      const attributes = { mode: modeAfter(undefined), mtimeMs: fileTimeOf(clock.nowMs()) }
-      const item = { type: 'file', ...content, ...attributes } as const
-      await folder.state.put([{ names: [...above, name], before: null, item }], { signal, protectsRules: true })
+      await put([...above, name], { type: 'file', ...content, mode: modeAfter(undefined) })
     })
   }
 
   async *#withLimitChecks(
     secret: string,
-    content: SentFile['content'],
-    progress: { bytes: number },
+    content: AsyncIterable<Uint8Array>,
+    progress: Upload,
   ): AsyncGenerator<Uint8Array> {
     let bytes = 0
     let checkedBytes = 0
@@ -283,8 +341,10 @@ export class Receiving {
     if (!inbox) throw ended()
 
     const uploadsUnderWay = [...(this.#underWay.get(secret) ?? [])]
-    if (inbox.files + uploadsUnderWay.length > inboxLimits.filesMax)
-      throw new NodeError('LINK_FULL', `this link accepts at most ${inboxLimits.filesMax} files`)
+    const files = inbox.files + uploadsUnderWay.filter(({ isDirectory }) => !isDirectory).length
+    const uncounted = new Set(uploadsUnderWay.flatMap((upload) => this.#uncounted(secret, upload)))
+    if (files + (inbox.directories ?? 0) + uncounted.size > inboxLimits.filesMax)
+      throw new NodeError('LINK_FULL', `this link accepts at most ${inboxLimits.filesMax} files and directories`)
 
     const totalBytes = uploadsUnderWay.reduce((sum, { bytes }) => sum + bytes, inbox.bytes)
     if (totalBytes > inbox.maxBytes)
@@ -316,22 +376,4 @@ function requireAccepting({ folderId }: Inbox, folder: OpenFolder | undefined): 
 
   folder.requireRunning()
   return folder
-}
-
-/** Throws NAME_INVALID for a name that hides or disguises a file, or affects other files, as a SQLite journal does. */
-export function requireHarmless(name: string): void {
-  const folded = foldedName(name)
-  const problems = [
-    { applies: name === '', text: 'be empty' },
-    { applies: /[/\\]/.test(name), text: 'contain a slash' },
-    { applies: /[\p{Cc}\p{Bidi_Control}]/u.test(name), text: 'contain control characters' },
-    { applies: folded.startsWith('.'), text: 'start with a dot' },
-    { applies: databaseOf(folded) !== undefined, text: 'be that of a database journal' },
-    { applies: originalOf(name) !== undefined, text: 'be that of a conflict copy' },
-  ]
-  const problem = problems.find(({ applies }) => applies)
-  if (problem) throw new FilesError('NAME_INVALID', `the name of a file must not ${problem.text}`)
-
-  // Throws for any other name that a folder cannot have.
-  newPath(name)
 }

@@ -4,7 +4,8 @@
 // - `blocks`: the block protocol, limited to the DAG below the root.
 // - `attributes`: lists of paths below the root, each answered with their modes and times. If the owner
 //   `takesReports`, an empty list announces a report instead. Only the last report is answered, with a receipt.
-// - `upload`: for each file its header, a receipt, and unless that refuses it, the bytes and a second receipt.
+// - `upload`: for each file its header, a receipt, and unless that refuses it, the bytes and a second receipt. A
+//   directory has only a header and a receipt.
 import type { Abortable } from '../../base/abort.ts'
 import { ByteReader, frameOf } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
@@ -80,7 +81,8 @@ const answer = rows('answer', 'kind', {
       }),
     ),
   },
-  ready: {},
+  /** An owner before 0.7.0 does not keep paths: it reads only the name and size of a header. */
+  ready: { keepsPaths: flag },
 })
 export type GuestAnswer = TypeOf<typeof answer>
 export type Shown = Extract<GuestAnswer, { kind: 'shown' }>
@@ -103,9 +105,15 @@ const report = row('report', {
 export type GuestReport = TypeOf<typeof report>
 export const guestReports = message(report, { refuse })
 
-export const fileHeaders = message(row('file', { name: text('name', limits.nameUnitsMax), sizeBytes: count('size') }), {
-  refuse,
+const fileHeader = row('file', {
+  name: text('name', limits.nameUnitsMax),
+  sizeBytes: count('size'),
+  /** Below the link's directory, including the name. */
+  path: maybe(text('path', guestLimits.requestBytesMax)),
+  mtimeMs: maybe(integer('time')),
+  isDirectory: flag,
 })
+export const fileHeaders = message(fileHeader, { refuse })
 
 const receipt = word('receipt', ['ok', 'name', 'full', 'ended', 'unavailable'])
 export type Receipt = TypeOf<typeof receipt>

@@ -38,8 +38,7 @@ export async function* sendAlone(
   options: SendOptions,
 ): AsyncGenerator<Sent> {
   const config = mergeConfig(flags, await readSettings(home))
-  const paths = typeof source === 'string' ? [source, ...(options.also ?? [])] : []
-  const { outgoings, hubs } = await readHome(home, paths, options)
+  const { outgoings, hubs } = await readHome(home, pathsOf(source, options), options)
 
   const offers = new Map<string, SendingOffer>()
   const throttles = newThrottles(clock, { upload: config['limit.upload'] })
@@ -65,9 +64,19 @@ export async function* sendAlone(
   yield* sendOffer({ offers, issue, outgoingAt, home, clock, random }, source, options)
 }
 
-export async function uploadAlone(home: Home, path: string, ticket: string, options: UploadOptions): Promise<Uploaded> {
-  const { outgoings } = await readHome(home, [path], options)
-  return await uploadFiles(await guestDepsOf(home), outgoings.get(path)!, ticket, options)
+export async function uploadAlone(
+  home: Home,
+  source: SendSource,
+  ticket: string,
+  options: UploadOptions,
+): Promise<Uploaded> {
+  const { outgoings } = await readHome(home, pathsOf(source, options), options)
+  const outgoingAt = async (path: string): Promise<Outgoing> => outgoings.get(path)!
+  return await uploadFiles(await guestDepsOf(home), { source, outgoingAt }, ticket, options)
+}
+
+function pathsOf(source: SendSource, { also = [] }: Pick<SendOptions, 'also'>): string[] {
+  return typeof source === 'string' ? [source, ...also] : []
 }
 
 async function readHome(

@@ -122,10 +122,12 @@ export class Tickets {
   }
 
   /** As a guest: uploads local files to the link that a ticket opens. */
-  readonly sendTo: Peer['sendTo'] = (path, ticket, options = {}) =>
-    this.#deps.operations.run(options, async (signal) =>
-      uploadFiles(this.#guest, await this.#outgoingAt(path), ticket, { ...options, signal }),
+  readonly sendTo: Peer['sendTo'] = (source, ticket, options = {}) => {
+    const local = { source, outgoingAt: (path: string) => this.#outgoingAt(path) }
+    return this.#deps.operations.run(options, (signal) =>
+      uploadFiles(this.#guest, local, ticket, { ...options, signal }),
     )
+  }
 
   /** As a guest: downloads what a ticket opens, and with `follow` keeps the directory current. */
   get(ticket: string, given: GuestGetOptions): Promise<Got> {

@@ -201,6 +201,30 @@ test('an interrupted upload continues, and does not use up the limit twice', asy
   assert.deepEqual([files, size], [10, 3 * MiB])
 })
 
+test('several paths keep their directories and times, a changing file fails alone, and a repeat is free', async () => {
+  const { ticket } = await owner.peer.links.create('album/in', { ticket: true, upload: true })
+  guest.writeAll('trip', { 'ann/1.jpg': 'ann', 'bob/1.jpg': 'bob' })
+  mkdirSync(guest.at('trip/empty'))
+  utimesSync(guest.at('trip/ann/1.jpg'), 1e9, 1e9)
+  const log = guest.write('log', bytesOf(MiB, 1))
+  const send = (options) => guest.peer.sendTo(log, ticket, { also: [guest.at('trip')], ...options })
+
+  const onProgress = ({ note }) => note === 'log' && utimesSync(log, 1, 1)
+  await assert.rejects(send({ onProgress }), { code: 'FILE_CHANGED', message: /log' changed.*2 other files arrived/ })
+  assert.equal((await send()).size, MiB)
+  const { files, size, earlier } = await send()
+  assert.deepEqual([files, size, earlier], [3, 0, 3])
+
+  const pipe = (text) => guest.peer.sendTo(ReadableStream.from([Buffer.from(text)]), ticket, { name: 'piped' })
+  assert.deepEqual([(await pipe('a')).size, (await pipe('a')).size, (await pipe('b')).size], [1, 0, 1])
+
+  await owner.peer.wait()
+  const arrived = Object.keys(owner.readAll('album/in')).sort()
+  assert.deepEqual(arrived, ['log', 'piped', 'piped (2)', 'trip/ann/1.jpg', 'trip/bob/1.jpg'])
+  assert.equal(statSync(owner.at('album/in/trip/ann/1.jpg')).mtimeMs, 1e12)
+  assert.ok(existsSync(owner.at('album/in/trip/empty')))
+})
+
 test('twenty guests that stop reading block neither another guest nor a join, and can continue', async () => {
   await using sent = await sending(owner.peer, owner.at('film.bin'))
   const leaf = CID.parse((await owner.peer.add(film.subarray(0, MiB), { onlyHash: true })).cid)

@@ -147,6 +147,9 @@ function counted(count: number, noun: string): string {
 }
 
 function rowOf({ name, type, sizeBytes }: Entry): string {
+  if (type === 'symlink')
+    return `<li><a>${icons.file}<b>${escaped(name)}</b><small>symbolic link, not shared</small></a></li>\n`
+
   const isFolder = type === 'directory'
   const href = isFolder ? `${hrefOf(name)}/` : hrefOf(name)
   const icon = isFolder ? icons.folder : icons[iconByKind[kindByName(name)]]

@@ -164,6 +164,11 @@ const failures = {
     title: 'There is nothing here any more',
     text: 'The shared file or folder was deleted or moved away.',
   },
+  symlink: {
+    status: 404,
+    title: 'This is a symbolic link',
+    text: 'A browser gets neither it nor its target. Ask the sender for the file that it points to.',
+  },
   unavailable: {
     status: 503,
     title: 'This cannot be shown now',
@@ -175,9 +180,10 @@ function failureReply(error: unknown, isBrowser: boolean): Reply {
   const code = codeOf(error)
   if (code === 'LINK_ENDED') return endedReply(isBrowser)
 
-  // NOT_FILE is for a symbolic link, and NOT_DIRECTORY for a path below a file. Trying again helps with neither.
-  const isMissing = ['PATH_NOT_FOUND', 'REF_NOT_FOUND', 'NOT_FILE', 'NOT_DIRECTORY'].includes(code ?? '')
-  const { status, title, text } = isMissing ? failures.missing : failures.unavailable
+  // NOT_DIRECTORY is for a path below a file, so trying again does not help.
+  const isMissing = ['PATH_NOT_FOUND', 'REF_NOT_FOUND', 'NOT_DIRECTORY'].includes(code ?? '')
+  const failure = isMissing ? failures.missing : failures.unavailable
+  const { status, title, text } = code === 'NOT_FILE' ? failures.symlink : failure
   if (!isBrowser) return plain(status, `${title}: ${text}`)
   return page(status, cardPage({ sign: 'ended', title, text }))
 }

@@ -221,7 +221,7 @@ ul+.gallery,.gallery+ul { margin-top: clamp(1.25rem,3vw,2rem); }
   outline-offset: -3px;
   padding: .625rem 1.125rem;
 }
-.files a:hover { background: var(--line); }
+.files a[href]:hover { background: var(--line); }
 .files svg { color: var(--accent); height: 1.5rem; width: 1.5rem; }
 .files b { font-weight: 500; overflow-wrap: anywhere; }
 .files small {
@@ -327,6 +327,7 @@ input {
   padding: .5rem 1rem;
   width: 100%;
 }
+.whole:not([hidden]) { display: grid; gap: .5rem; width: 100%; }
 .sent {
   font-size: .875rem;
   overflow-wrap: anywhere;

@@ -1,4 +1,4 @@
-// Serves upload links: shows a form, and accepts files by PUT to `/link/SECRET/NAME` or in a multipart POST. It reveals
+// Serves upload links: shows a form, and accepts files by PUT to `/link/SECRET/PATH` or in a multipart POST. It reveals
 // nothing about the directory, and refuses all other requests.
 import { codeOf } from '../../../base/errors.ts'
 import { givenSize } from '../../../core/units.ts'
@@ -38,13 +38,13 @@ export async function answerUpload(
   visit: Visit,
   request: UploadRequest,
 ): Promise<Reply> {
-  const { link, names, isBrowser } = visit
+  const { link, isBrowser } = visit
   const { method, body, signal } = request
   if (!body) return instructions(visit)
 
   let receivedCount = 0
   try {
-    const files = method === 'PUT' ? [putFile(names, request)] : formFiles(visit, request)
+    const files = method === 'PUT' ? [putFile(visit, request)] : formFiles(visit, request)
     for await (const file of files) {
       await links.receive(link, file, { signal })
       receivedCount++
@@ -76,12 +76,21 @@ function receivedText(count: number): string {
   return count === 1 ? 'received 1 file' : `received ${count} files`
 }
 
-function putFile(names: readonly string[], { headers, body }: UploadRequest): SentFile {
-  if (names.length !== 1 || headers['content-range'] !== undefined)
-    throw new NodeError('REQUEST_INVALID', 'send one whole file to URL/NAME, such as with curl -T FILE URL/')
+/** `?mtime=` is the file's time in milliseconds since 1970. With `?directory`, a directory is made instead. */
+function putFile({ names, search }: Visit, { headers, body }: UploadRequest): SentFile {
+  if (names.length === 0 || headers['content-range'] !== undefined)
+    throw new NodeError('REQUEST_INVALID', 'send one whole file to URL/PATH, such as with curl -T FILE URL/')
+
+  const name = names.join('/')
+  const query = new URLSearchParams(search)
+  if (query.has('directory')) return { name }
+
+  const mtime = query.get('mtime')
+  const mtimeMs = mtime ? Number(mtime) : undefined
+  if (Number.isNaN(mtimeMs)) throw new NodeError('REQUEST_INVALID', 'mtime must be in milliseconds since 1970')
 
   const length = headers['content-length']
-  return { name: names[0]!, content: body!(), sizeBytes: length === undefined ? undefined : Number(length) }
+  return { name, content: body!(), sizeBytes: length === undefined ? undefined : Number(length), mtimeMs }
 }
 
 async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): AsyncGenerator<SentFile> {
@@ -114,7 +123,7 @@ class FormAllowance {
   }
 
   /** Passes one file's content on. Each file also adds room for the headers of a further one. */
-  async *refund(content: SentFile['content']): AsyncGenerator<Uint8Array> {
+  async *refund(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     this.#spareBytes += formOverheadBytes
     for await (const piece of content) {
       this.#spareBytes += piece.byteLength
@@ -139,8 +148,10 @@ const roomText = ({ inbox }: Link): string => `(up to ${givenSize(inbox!.maxByte
 
 function formPage(status: number, { link, nowMs }: Visit, result?: string): Reply {
   const title = link.name ? `Send files to ${link.name}` : 'Send files'
-  const text = result ?? `Choose the files ${roomText(link)}. Others who have this link cannot see them.`
+  const text =
+    result ??
+    `Choose files or a folder, or drop them here ${roomText(link)}. Others who have this link cannot see them.`
   const more =
-    '<form data-upload method="post" action="./" enctype="multipart/form-data"><input type="file" name="file" aria-label="Files" multiple required><button>Send</button></form><ul class="sent" aria-live="polite"></ul>'
+    '<form data-upload method="post" action="./" enctype="multipart/form-data"><input type="file" name="file" aria-label="Files" multiple required><button>Send</button></form><label class="whole" hidden>Or choose a whole folder<input type="file" webkitdirectory></label><ul class="sent" aria-live="polite"></ul>'
   return page(status, cardPage({ sign: 'upload', title, text, more, note: noteOf(link, nowMs) }))
 }

@@ -2,6 +2,7 @@
 // only in case or Unicode form, so that a change does not create two directories whose names would collide on some file
 // systems.
 import { FilesError } from '../../../content/files/errors.ts'
+import { nameBeside } from '../../../folders/map/conflict-names.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { ListingCache } from './listings.ts'
 import { Contents } from './naming.ts'
@@ -33,6 +34,22 @@ export class Targets {
     }
 
     return { above, contents }
+  }
+
+  /** As `directory`, but a name of `below` that belongs to a file or symbolic link gets a number, the same each time. */
+  async directoryBeside(path: readonly string[], below: readonly string[]): ReturnType<Targets['directory']> {
+    let target = await this.directory(path)
+
+    for (const wanted of below) {
+      const { above, contents } = target
+      const isTaken = (name: string): boolean => (contents.find(name)?.type ?? 'folder') !== 'folder'
+
+      let name = wanted
+      for (let number = 2; isTaken(name); number++) name = nameBeside(wanted, String(number))
+      target = await this.directory([...above, name])
+    }
+
+    return target
   }
 
   async #contentsOf(names: readonly string[]): Promise<Contents> {

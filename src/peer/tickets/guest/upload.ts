@@ -1,163 +1,277 @@
-// `send --to`: adds files through an upload link. As from a browser, they arrive without their directories. The link's
-// owner answers each file's header, and then its bytes, with a *receipt*: 'ok', or the reason for a refusal.
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+// `send --to`: adds files and directories through an upload link. The link's owner answers each header, and then a
+// file's bytes, with a *receipt*: 'ok', or the reason for a refusal.
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { join, posix } from 'node:path'
 import type { Uploaded, UploadOptions } from '../../../api/tickets.ts'
 import { withDeadline } from '../../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { Scope } from '../../../base/scope.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { closeFile, describeOpen, markAt, openToRead, readAt, readFolder } from '../../../content/files/system/disk.ts'
-import { sha256Text } from '../../../core/block.ts'
-import type { Channel, Table } from '../../../core/ports.ts'
 import { counted } from '../../../core/units.ts'
 import { ThrottledChannel } from '../../../network/exchange/throttled-network.ts'
-import { leftOutOf, omissionsIn } from '../../gate/contents.ts'
+import { leftOutOf, noOmissions, omissionsIn } from '../../gate/contents.ts'
 import type { Outgoing } from '../../gate/outgoing.ts'
 import { NodeError } from '../../home/errors.ts'
-import { guestTimes } from '../limits.ts'
+import { parseUploadPath } from '../../links/upload-path.ts'
+import { guestLimits, guestTimes } from '../limits.ts'
 import { Dialog, fileHeaders, type Receipt, receipts } from '../messages.ts'
-import { guestStores, openGuestStore, removeGuestStore, storeNameOf } from './guest-store.ts'
+import { type GatherDeps, gatherFiles, type SendSource, type SentFiles } from '../owner/sent-files.ts'
+import { openUploadJournal, type UploadJournal } from './upload-journal.ts'
 import { type GuestDeps, interrupted, Visit } from './visit.ts'
 
 const pieceBytes = 256 * 1024
 
-interface LocalFile {
+interface Entry {
+  /** On this machine. */
   path: string
-  name: string
+  /** The path below the link's directory. */
+  target: string
+  isFolder: boolean
 }
 
-/** Throws LINK_FULL, NAME_INVALID, and what `Visit` throws. Repeating it after a failure resumes it. */
+/**
+ * Sends all that it can, and then throws LINK_FULL, NAME_INVALID or ADD_INCOMPLETE if something is missing. Throws what
+ * `Visit` and `gatherFiles` throw. Repeating it sends only what has not arrived.
+ */
 export async function uploadFiles(
   deps: GuestDeps,
-  outgoing: Outgoing,
+  { source, outgoingAt }: Pick<GatherDeps, 'outgoingAt'> & { source: SendSource },
   ticket: string,
   options: UploadOptions,
 ): Promise<Uploaded> {
   using visit = new Visit(deps, ticket, options.password)
-  const { dialog } = await visit.enter('upload', undefined, options)
+  // A stream cannot be read again, so try the ticket first. The connection might not outlast the stream.
+  if (typeof source !== 'string') {
+    const { dialog } = await visit.enter('upload', undefined, options)
+    dialog.channel.abort(new Error('the test is over'))
+  }
 
-  const name = `potluck-send-${storeNameOf(`${visit.ticket.secret} ${outgoing.path}`)}`
-  const parent = (await deps.home.isMissing()) ? tmpdir() : deps.home.at(guestStores)
-  const directory = join(parent, name)
-  const guestStore = await openGuestStore(deps, directory, options)
+  await using scope = new Scope()
+  const files = await gatherFiles({ home: deps.home, random: deps.random, outgoingAt, scope }, source, options)
 
-  const upload = { visit, channel: dialog.channel, sent: guestStore.store.table('sent') }
-  const uploaded = await sendAll(deps, outgoing, upload, options).finally(() => guestStore[Symbol.asyncDispose]())
-  await removeGuestStore(deps, directory)
-  return uploaded
+  const journal = await openUploadJournal(deps, visit.ticket.secret)
+  return await new Upload(deps, { visit, journal, files }, options).run()
 }
 
-/** An upload link that this machine has entered. */
-interface Upload {
+interface UploadParts {
   visit: Visit
-  channel: Channel
-  /** The files that have arrived in earlier attempts. Sending one again would use up the link's limit twice. */
-  sent: Table
+  journal: UploadJournal
+  files: SentFiles
 }
 
-async function sendAll(
-  deps: GuestDeps,
-  outgoing: Outgoing,
-  { visit, channel, sent }: Upload,
-  options: UploadOptions,
-): Promise<Uploaded> {
-  const { signal, onProgress } = options
-  const dialog = new Dialog(new ThrottledChannel(channel, deps.throttles))
+class Upload {
+  readonly #deps: GuestDeps
+  readonly #parts: UploadParts
+  readonly #options: UploadOptions
+  readonly #result = { files: 0, size: 0, earlier: 0, refused: [] as string[] }
+  /** Why entries are missing that the sender expects to arrive. */
+  readonly #failures: Error[] = []
+  /** Undefined after a file that was broken off, since the owner still waits for its bytes. */
+  #dialog: Dialog | undefined
+  /** An owner before 0.7.0 takes only the names of files. */
+  #isFlat = false
 
-  const result = { files: 0, size: 0, refused: [] as string[] }
-  const files = outgoing.isFolder ? filesBelow(outgoing, outgoing.path, result.refused) : [outgoing]
-  for await (const file of files) {
-    const onSent = (bytes: number): void => {
-      result.size += bytes
-      onProgress?.({ phase: 'copying', done: result.size, unit: 'bytes', note: file.path })
+  constructor(deps: GuestDeps, parts: UploadParts, options: UploadOptions) {
+    this.#deps = deps
+    this.#parts = parts
+    this.#options = options
+  }
+
+  async run(): Promise<Uploaded> {
+    const { name, signal } = this.#options
+    const { parts } = this.#parts.files
+    const omissions = noOmissions()
+    await this.#connect()
+
+    for (const part of parts) {
+      // A link takes no hidden names, but a directory that was asked for by its path is meant to arrive.
+      const ownName = part.isFolder ? part.name.replace(/^\.+/, '') : part.name
+      const target = parts.length > 1 ? posix.join(name ?? '', ownName) : (name ?? ownName)
+      await this.#sendTree(part, { path: part.path, target, isFolder: part.isFolder })
+
+      const found = await omissionsIn(part, { keepsHidden: false, signal })
+      for (const kind of ['ignored', 'hidden', 'special'] as const)
+        for (const path of found[kind]) omissions[kind].push(parts.length > 1 ? `${target}/${path}` : path)
     }
 
-    // The mark changes with the file, so a changed file is sent again.
-    const key = sha256Text(`${file.path} ${markAt(file.path)?.mark}`, 'hex')
-    let receipt: Receipt = 'ok'
-    if (!sent.get(key))
-      receipt = await sendFile(deps, dialog, file, { onSent, signal }).catch((error: unknown) =>
-        throwCause(error, visit, options),
+    if (this.#failures.length > 0) throw this.#incomplete()
+    const leftOut = leftOutOf(omissions)
+    return { ...this.#result, ignored: leftOut.ignored.count, leftOut, ...(this.#isFlat && { flat: true }) }
+  }
+
+  async #connect(): Promise<Dialog> {
+    if (this.#dialog) return this.#dialog
+
+    const { dialog, answer } = await this.#parts.visit.enter('upload', undefined, this.#options)
+    this.#isFlat = answer.kind !== 'ready' || !answer.keepsPaths
+    if (this.#isFlat && this.#options.notFlat)
+      throw new NodeError(
+        'LINK_FLAT',
+        "the link's owner runs a potluck before 0.7.0, which keeps no directories or times",
       )
 
-    if (receipt === 'ok') {
-      await sent.write([{ put: key, value: Uint8Array.of(1) }])
-      result.files++
-    } else if (receipt === 'name' && outgoing.isFolder) {
-      result.refused.push(file.path)
-    } else {
-      throw receipt === 'ended' ? visit.errorFor('unknown') : refusalOf(receipt, file, result.files)
+    this.#dialog = new Dialog(new ThrottledChannel(dialog.channel, this.#deps.throttles))
+    return this.#dialog
+  }
+
+  /** Sends an entry and all below it. A failure that concerns only one entry is noted. */
+  async #sendTree(part: Outgoing, entry: Entry): Promise<void> {
+    const { path, target, isFolder } = entry
+    const { refused } = this.#result
+    this.#options.signal?.throwIfAborted()
+
+    try {
+      const receipt = await this.#sendOnce(entry)
+      if (receipt === 'ended') throw this.#parts.visit.errorFor('unknown')
+      if (receipt === 'unavailable') throw unavailable(path, this.#result.files)
+      if (receipt === 'full') this.#failures.push(new NodeError('LINK_FULL', `the link has no room for '${path}'`))
+      if (receipt === 'name' && path === part.path) this.#failures.push(misnamed(target))
+      if (receipt === 'name') refused.push(path)
+      if (receipt !== 'ok' || !isFolder) return
+
+      const listing = await readFolder(path)
+      for (const name of listing.misnamed) refused.push(join(path, name))
+
+      for (const child of listing.entries) {
+        const below = { path: join(path, child.name), target: `${target}/${child.name}`, isFolder: child.isDirectory() }
+        if (part.isLeftOut(below.path, below.isFolder)) continue
+
+        if (below.isFolder || child.isFile()) await this.#sendTree(part, below)
+        else refused.push(below.path)
+      }
+    } catch (error) {
+      if (!(error instanceof FilesError)) throw error
+      this.#failures.push(error)
     }
   }
 
-  const leftOut = leftOutOf(await omissionsIn(outgoing, { keepsHidden: false, signal }))
-  return { ...result, ignored: leftOut.ignored.count, leftOut }
-}
+  /** Sends an entry, unless it has arrived before as it is now. */
+  async #sendOnce(entry: Entry): Promise<Receipt> {
+    const { journal } = this.#parts
+    if (!isUploadPath(entry.target)) return 'name'
+    if (entry.isFolder && this.#isFlat) return 'ok'
 
-/** Throws the best explanation of a failed transfer: a cancellation, a local file, an ended ticket, or the network. */
-async function throwCause(error: unknown, visit: Visit, options: UploadOptions): Promise<never> {
-  options.signal?.throwIfAborted()
-  if (error instanceof FilesError) throw error
+    const key = `${entry.target}\0${await this.#versionOf(entry)}`
+    const hasArrived = journal.has(key)
+    if (!hasArrived) {
+      const receipt = await this.#send(entry)
+      if (receipt !== 'ok') return receipt
+      await journal.add(key)
+    }
 
-  // This throws if the ticket has ended.
-  await visit.enter('upload', undefined, options)
-  throw interrupted(error)
-}
+    if (!entry.isFolder) this.#result.files++
+    if (!entry.isFolder && hasArrived) this.#result.earlier++
+    return 'ok'
+  }
 
-/** Hidden directories are refused here, because the link would not see that their files are hidden. */
-async function* filesBelow(outgoing: Outgoing, directory: string, refused: string[]): AsyncGenerator<LocalFile> {
-  const { entries, misnamed } = await readFolder(directory)
-  refused.push(...misnamed.map((name) => join(directory, name)))
+  /** A text that changes with the entry. */
+  async #versionOf({ path, isFolder }: Entry): Promise<string> {
+    if (isFolder) return ''
 
-  for (const entry of entries) {
-    const { name } = entry
-    const path = join(directory, name)
-    if (outgoing.isLeftOut(path, entry.isDirectory())) continue
+    try {
+      if (!this.#parts.files.isStream) return `${path} ${markAt(path)?.mark}`
 
-    if (name.startsWith('.')) refused.push(path)
-    else if (entry.isDirectory()) yield* filesBelow(outgoing, path, refused)
-    else if (entry.isFile()) yield { path, name }
-    else refused.push(path)
+      const hash = createHash('sha256')
+      for await (const piece of createReadStream(path, { signal: this.#options.signal })) hash.update(piece)
+      return hash.digest('hex')
+    } catch (cause) {
+      this.#options.signal?.throwIfAborted()
+      throw new FilesError('DISK_FAILED', `cannot read '${path}': ${sentenceOf(cause)}`, { cause })
+    }
+  }
+
+  /** Throws the best explanation of a failure: a cancellation, a local file, an ended ticket, or the network. */
+  async #send(entry: Entry): Promise<Receipt> {
+    const dialog = await this.#connect()
+
+    try {
+      if (!entry.isFolder) return await this.#sendFile(dialog, entry)
+
+      await dialog.say(fileHeaders, { ...headerOf(entry), sizeBytes: 0, mtimeMs: undefined })
+      return await this.#nextReceipt(dialog)
+    } catch (error) {
+      this.#options.signal?.throwIfAborted()
+      if (error instanceof FilesError) throw error
+
+      // This throws if the ticket has ended.
+      await this.#parts.visit.enter('upload', undefined, this.#options)
+      throw interrupted(error)
+    }
+  }
+
+  async #sendFile(dialog: Dialog, entry: Entry): Promise<Receipt> {
+    const { signal, onProgress } = this.#options
+    const { path, target } = entry
+    const descriptor = await openToRead(path)
+    await using _closing = { [Symbol.asyncDispose]: () => closeFile(descriptor, path) }
+    const { size, mtimeMs } = await describeOpen(descriptor, path)
+
+    const sentMs = Math.round(mtimeMs)
+    const header = { ...headerOf(entry), sizeBytes: size, mtimeMs: Number.isSafeInteger(sentMs) ? sentMs : undefined }
+    await dialog.say(fileHeaders, header)
+    const headerReceipt = await this.#nextReceipt(dialog)
+    if (headerReceipt !== 'ok') return headerReceipt
+
+    try {
+      for (let offset = 0; offset < size; offset += pieceBytes) {
+        const piece = await readAt(descriptor, path, offset, Math.min(pieceBytes, size - offset))
+        const isUnchanged = (await describeOpen(descriptor, path)).mtimeMs === mtimeMs
+        if (!piece || !isUnchanged) throw new FilesError('FILE_CHANGED', `'${path}' changed while it was being sent`)
+
+        const { byteLength } = piece
+        await dialog.channel.write([piece], { signal })
+        this.#result.size += byteLength
+        onProgress?.({ phase: 'copying', done: this.#result.size, unit: 'bytes', note: target })
+      }
+    } catch (error) {
+      dialog.channel.abort(error as Error)
+      this.#dialog = undefined
+      throw error
+    }
+
+    return await this.#nextReceipt(dialog)
+  }
+
+  #nextReceipt(dialog: Dialog): Promise<Receipt> {
+    const { signal } = this.#options
+    return withDeadline(this.#deps.clock, guestTimes.idleMs, 'the receipt', () => dialog.hear(receipts), { signal })
+  }
+
+  /** One error that names the first failures. It keeps their code if they agree on one. */
+  #incomplete(): Error {
+    const failures = this.#failures
+    const named = failures.slice(0, guestLimits.unreadableNamedMax).map(({ message }) => message)
+    if (failures.length > named.length) named.push(`${failures.length - named.length} more are missing too`)
+
+    const message = `${named.join('; ')}; ${counted(this.#result.files, 'other file')} arrived`
+    const codes = new Set(failures.map(codeOf))
+    if (codes.size === 1) return Object.assign(failures[0]!, { message })
+    return new NodeError(codes.has('LINK_FULL') ? 'LINK_FULL' : 'ADD_INCOMPLETE', message)
   }
 }
 
-async function sendFile(
-  { clock }: GuestDeps,
-  dialog: Dialog,
-  { path, name }: LocalFile,
-  { onSent, signal }: { onSent: (bytes: number) => void; signal: AbortSignal | undefined },
-): Promise<Receipt> {
-  const nextReceipt = (): Promise<Receipt> =>
-    withDeadline(clock, guestTimes.idleMs, 'the receipt', () => dialog.hear(receipts), { signal })
-
-  const descriptor = await openToRead(path)
-  await using _closing = { [Symbol.asyncDispose]: () => closeFile(descriptor, path) }
-  const { size, mtimeMs } = await describeOpen(descriptor, path)
-
-  await dialog.say(fileHeaders, { name, sizeBytes: size })
-  const headerReceipt = await nextReceipt()
-  if (headerReceipt !== 'ok') return headerReceipt
-
-  for (let offset = 0; offset < size; offset += pieceBytes) {
-    const piece = await readAt(descriptor, path, offset, Math.min(pieceBytes, size - offset))
-    const isUnchanged = (await describeOpen(descriptor, path)).mtimeMs === mtimeMs
-    if (!piece || !isUnchanged) throw new FilesError('FILE_CHANGED', `'${path}' changed while it was being sent`)
-
-    const { byteLength } = piece
-    await dialog.channel.write([piece], { signal })
-    onSent(byteLength)
-  }
-
-  return await nextReceipt()
+function headerOf({ target, isFolder }: Entry): { name: string; path: string; isDirectory: boolean } {
+  return { name: posix.basename(target), path: target, isDirectory: isFolder }
 }
 
-function refusalOf(receipt: Receipt, { path }: LocalFile, sent: number): Error {
-  const arrivedText = `${counted(sent, 'file')} arrived before`
-  if (receipt === 'full') return new NodeError('LINK_FULL', `the link has no room for '${path}'; ${arrivedText}`)
-  if (receipt === 'name')
-    return new FilesError(
-      'NAME_INVALID',
-      `the link refuses the name of '${path}': it takes no hidden files, database journals or conflict copies`,
-    )
+/** The guest checks too, because an owner before 0.7.0 does not see that a file's directory is hidden. */
+function isUploadPath(path: string): boolean {
+  try {
+    parseUploadPath(path)
+    return true
+  } catch {
+    return false
+  }
+}
 
-  return new NodeError('LINK_UNAVAILABLE', `the link cannot take '${path}' now; ${arrivedText}`, { retryable: true })
+function misnamed(target: string): FilesError {
+  const rule = 'it takes no hidden files, database journals, conflict copies or names that its folder ignores'
+  return new FilesError('NAME_INVALID', `the link refuses the name '${target}': ${rule}`)
+}
+
+function unavailable(path: string, arrived: number): NodeError {
+  const message = `the link cannot take '${path}' now; ${counted(arrived, 'file')} arrived before`
+  return new NodeError('LINK_UNAVAILABLE', message, { retryable: true })
 }

@@ -12,10 +12,10 @@ export async function receiveFiles(
   receive: NonNullable<Offer['receive']>,
   signal: AbortSignal,
 ): Promise<void> {
-  await dialog.say(guestAnswers, { kind: 'ready' })
+  await dialog.say(guestAnswers, { kind: 'ready', keepsPaths: true })
 
   while (!(await dialog.reader.atEnd())) {
-    const { name, sizeBytes } = await dialog.hear(fileHeaders)
+    const { name, sizeBytes, path, mtimeMs, isDirectory } = await dialog.hear(fileHeaders)
     let unreadBytes = 0
 
     // The link asks for the first bytes only once it has accepted the name and the size.
@@ -30,7 +30,8 @@ export async function receiveFiles(
       }
     }
 
-    const receipt = await receive({ name, sizeBytes, content: content() }, { signal }).then(
+    const file = isDirectory ? {} : { sizeBytes, mtimeMs, content: content() }
+    const receipt = await receive({ name: path ?? name, ...file }, { signal }).then(
       (): Receipt => 'ok',
       (error: unknown) => receiptsByCode[codeOf(error) ?? ''] ?? 'unavailable',
     )

@@ -1,11 +1,13 @@
 // Links that receive files, through a real gateway: what arrives, what is refused, and what a sender cannot learn.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { statSync, symlinkSync } from 'node:fs'
 import { request } from 'node:http'
 import test, { after, before } from 'node:test'
 import { times } from '../../../../src/core/times.ts'
 import { openGateway } from '../../../../src/interfaces/gateway/server.ts'
 import { Home } from '../../../../src/peer/home/home.ts'
+import { inboxLimits } from '../../../../src/peer/links/receiving.ts'
 import { openPeer } from '../../../../src/peer/operations/open.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 import { bytesOf, Cluster, eventually, MiB } from '../../../twins/cluster.ts'
@@ -92,7 +94,7 @@ test('an upload link allows only uploads, and a download link accepts none', asy
   assert.ok(page.includes('party') && !/<i>|Secret|photos/.test(page))
   assert.equal((await visit(`${url}/Secret.jpg`, { method: 'DELETE' }))[0], 405)
   assert.equal((await visit(url, { method: 'POST', body: 'text' }))[0], 400)
-  for (const name of ['', 'a/b', '..%2fup', '%ff']) assert.equal((await put(url, name, 'x'))[0], 400, name)
+  for (const name of ['', '..%2fup', '%ff']) assert.equal((await put(url, name, 'x'))[0], 400, name)
   for (const name of ['.potluckignore', 'notes.db-wal', 'a%0Ab', 'a%5Cb', 'x%E2%80%AEgpj.exe', 'n'.repeat(256)])
     assert.equal((await put(url, name, 'x'))[0], 422, name)
   assert.equal((await post(url, [['../up', 'x']]))[0], 422)
@@ -107,6 +109,49 @@ test('an upload link allows only uploads, and a download link accepts none', asy
   )
   assert.equal((await put((await nas.peer.links.create('photos/inbox')).url, 'x', 'x'))[0], 405)
   assert.deepEqual(await filesIn('photos'), before)
+})
+
+test('uploads keep directories and times, and pass neither a file nor a symbolic link', async () => {
+  nas.writeAll('photos', {
+    'tree/Ann/a': 'mine',
+    'tree/file': 'mine',
+    'other/x': 'mine',
+    '.potluckignore': '*.key\ntmp/',
+  })
+  symlinkSync('../other', nas.at('photos/tree/out'))
+  await nas.peer.folders.scan('photos')
+  const url = await linkTo('photos/tree')
+
+  const paths = ['ann/a?mtime=1e12', 'file/b?mtime=1e18', 'file/c?mtime=-1e18', 'out/x', 'new/empty?directory']
+  for (const path of [...paths, 'ann?directory', 'file?directory'])
+    assert.deepEqual(await put(url, path, 'sent'), [201, 'received 1 file\n'], path)
+  for (const path of ['.git/config', 'a/id.key', 'tmp/a', 'tmp?directory', `${'d/'.repeat(32)}x`])
+    assert.equal((await put(url, path, 'x'))[0], 422, path)
+  assert.equal((await put(url, 'x?mtime=noon', 'x'))[0], 400)
+
+  assert.deepEqual(await filesIn('photos/other'), { x: 'mine' })
+  const stat = (path) => statSync(nas.at('photos/tree', path))
+  assert.deepEqual([nas.read('photos/tree/Ann/a'), nas.read('photos/tree/file')].map(String), ['mine', 'mine'])
+  assert.deepEqual([stat('Ann/a (2)').mtimeMs, stat('file (2)/c').mtimeMs], [1e12, 0])
+  assert.ok(stat('file (2)/b').mtimeMs <= Date.now())
+  assert.ok(stat('out (2)/x').isFile() && stat('new/empty').isDirectory())
+})
+
+test('directories count once against the limit, whether or not they exist', async (t) => {
+  t.mock.property(inboxLimits, 'filesMax', 4)
+  for (const directory of ['Ann', 'absent']) {
+    const url = await linkTo('photos/tree')
+    const statuses = []
+    for (const path of ['1', 'a/b/2', '2', '3', '4']) statuses.push((await put(url, `${directory}/${path}`, ''))[0])
+    assert.deepEqual(statuses, [201, 413, 201, 201, 413])
+  }
+})
+
+test('a download link says that it does not give a symbolic link', async () => {
+  const { url } = await nas.peer.links.create('photos/tree')
+  const [, page] = await visit(`${url}/`, { headers: { accept: 'text/html' } })
+  assert.match(page, /<b>out<\/b><small>symbolic link, not shared/)
+  assert.match(String(await visit(`${url}/out`)), /^404,This is a symbolic link/)
 })
 
 test('the size limit holds for uploads at the same time, and after a restart', async () => {
