@@ -91,6 +91,9 @@ export const ticketOperations = {
       reports: optional(flag('yield a further result for each event: see `guest` and `changed`')),
       expiresMs: optional(quantity('future', 'when the ticket and the call end, milliseconds since 1970')),
       password: optional(text('password that guests must give')),
+      rendezvous: optional(
+        text('`public` or HOST:PORT,...: used for this ticket alone, if it needs that to work elsewhere'),
+      ),
     },
     gives: 'watch',
     result: sent,

@@ -16,6 +16,7 @@ import { type Output, oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
 import { hiddenLines, ignoredLines, specialLines, unreadableLines } from './contents-text.ts'
 import { registerFollow } from './follow.ts'
+import { chooseRendezvous } from './send-rendezvous.ts'
 import { sendTo } from './send-to.ts'
 
 type Flags = Record<string, unknown>
@@ -95,10 +96,13 @@ async function send(context: Context, paths: string[], flags: Flags): Promise<vo
     onProgress: output.progress,
   }
 
+  const choose = async () => settings.rendezvous ?? (await chooseRendezvous(context, peer))
+  const rendezvous = peer ? await choose() : 'off'
+
   countBuffersAsHeap()
   const sending = peer
-    ? peer.send(source, options)
-    : (await importStandalone()).sendAlone(context.home, source, settings, options)
+    ? peer.send(source, { ...options, ...(rendezvous !== 'off' && { rendezvous }) })
+    : (await importStandalone()).sendAlone(context.home, source, settings, { ...options, chooseRendezvous: choose })
 
   let isDelivered = false
   for await (const sent of sending) {

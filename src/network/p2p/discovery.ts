@@ -9,7 +9,7 @@ import { bareAddress, dialableAddresses, isAddress, parseAddress } from './addre
 import { AutoDialer } from './connections/auto-dial.ts'
 import type { HostDeps, HostOptions, Stack } from './host.ts'
 import { networkLimits } from './limits.ts'
-import { LocalDiscovery, servicesOf } from './local-discovery.ts'
+import { LocalDiscovery, serviceOfPeer, servicesOf } from './local-discovery.ts'
 import { libp2pPeerId, plainPeerId } from './peer-id.ts'
 import { announcedAddresses } from './reach/announced-addresses.ts'
 
@@ -94,6 +94,7 @@ function startLocalDiscovery(deps: HostDeps, stack: Stack, onPeer: (info: PeerIn
 
   const discovery = new LocalDiscovery({
     services: () => servicesOf(keyring?.keyIds()),
+    answeredServices: [serviceOfPeer(network.self)],
     addresses: () => announcedAddresses({ listening: listening() }, network.self).map(String),
     onFound(info) {
       if (info.peer === network.self) ownCopy.suspect(dialableAddresses(info.peer, info.addresses))

@@ -9,6 +9,7 @@ import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { withoutPeerId } from '../../core/address.ts'
+import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -19,6 +20,8 @@ import { type LocalLink, localLinks } from './local-links.ts'
 export interface LocalDiscoveryDeps {
   /** The service names to ask for and to answer. */
   services(): string[]
+  /** Further names that are only answered. */
+  answeredServices?: readonly string[]
   /** Where this peer listens, with `/p2p/` tail. */
   addresses(): string[]
   /** Called for each peer that an answer names, even if it has this peer's identity. */
@@ -39,6 +42,11 @@ const answerEveryMs = 1_000
 /** The mDNS service names: one per valid secret, so that a member that has missed a rotation still finds the others. */
 export function servicesOf(keyIds: readonly string[] | undefined): string[] {
   return keyIds?.map((keyId) => `_potluck-${keyId}._udp.local`) ?? ['_p2p._udp.local']
+}
+
+/** The name under which one peer answers those who know its ID, such as the guests with its tickets. */
+export function serviceOfPeer(peer: PeerId): string {
+  return `_potluck-peer-${sha256Text(peer, 'hex').slice(0, 16)}._udp.local`
 }
 
 export function answersFor(service: string, instance: string, addresses: readonly string[]): Answers {
@@ -213,7 +221,8 @@ export class LocalDiscovery implements Worker, Disposable {
     const isOwnQuery = answers.some((known) => known.type === 'PTR' && known.data.startsWith(`${this.#instance}.`))
     if (isOwnQuery) return []
 
-    return this.#deps.services().filter((service) => questions.some(({ name }) => name === service))
+    const services = [...this.#deps.services(), ...(this.#deps.answeredServices ?? [])]
+    return services.filter((service) => questions.some(({ name }) => name === service))
   }
 
   /** Answers at once, or at the end of the current pause. Queries during a pause are collected in `link.asked`. */

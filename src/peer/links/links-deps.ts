@@ -23,6 +23,8 @@ export interface LinksDeps extends ReceivingDeps {
   needOnline: () => Online
   tickets: {
     issue(terms: TicketTerms, options: Abortable): Promise<Issued>
+    /** Its result gives a ticket the present addresses. Undefined while the peer is offline. */
+    renewer(options: Abortable): Promise<((ticket: string) => Issued) | undefined>
     /** The running `send` operations, by their secrets. */
     sends(): ReadonlyMap<string, LinkInfo>
     /** Ends a running `send`. False if none has this secret. */

@@ -20,6 +20,7 @@ import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
 import { refPrefix } from '../gate/argument.ts'
 import type { Admitted } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
+import type { Issued } from '../tickets/owner/issue.ts'
 import { linkKinds } from './kinds.ts'
 import { linkTimes } from './limits.ts'
 import { LinkContent } from './link-content.ts'
@@ -124,7 +125,7 @@ export class Links extends WakeableWorker implements PeerLinks {
 
     const stored = this.find(secret)
     if (!stored) throw new NodeError('LINK_ENDED', 'the link ended while it was being made')
-    const link = { ...stored, ticket: { text: issued.ticket, opens: issued.opens, note: issued.note } }
+    const link = withTicket(stored, issued)
     await this.#table.put(link)
 
     return infoOf(link, base)
@@ -144,13 +145,16 @@ export class Links extends WakeableWorker implements PeerLinks {
     const base = await gatewayBase(this.#deps.opening, all, { signal })
     const needsFolderIds = all.some((link) => this.#targets.needsFolderLookup(link))
     const existingFolderIds = needsFolderIds ? await this.#receiving.folderIds(signal) : undefined
+    const renew = all.some(({ ticket }) => ticket) ? await this.#deps.tickets.renewer({ signal }) : undefined
 
     for (const link of all) {
       const gone = await this.#targets.isTargetGone(link, existingFolderIds, { signal })
       const isClosed = hasLostInbox(link, existingFolderIds) || !(await this.#followInbox(link, signal))
 
       // Read the link again, because those lookups follow renames.
-      const { upload, ...info } = infoOf(this.find(link.secret) ?? link, link.web ?? base, base)
+      const stored = this.find(link.secret) ?? link
+      const renewed = stored.ticket && renew?.(stored.ticket.text)
+      const { upload, ...info } = infoOf(renewed ? withTicket(stored, renewed) : stored, link.web ?? base, base)
 
       yield {
         ...info,
@@ -320,6 +324,10 @@ export class Links extends WakeableWorker implements PeerLinks {
     const isUnfinished = (shown ?? inbox) === undefined
     return isUnfinished || (expiresMs !== undefined && expiresMs <= nowMs)
   }
+}
+
+function withTicket(link: Link, { ticket, opens, note }: Issued): Link {
+  return { ...link, ticket: { text: ticket, opens, note } }
 }
 
 /** A ticket for a local path gives what `send` would. */

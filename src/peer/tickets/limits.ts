@@ -18,6 +18,9 @@ export const guestLimits = {
   dialRounds: 2,
   /** Addresses of each hub in a ticket: typically TCP and WebSocket. */
   addressesPerHub: 2,
+  /** The addresses that an owner tells a guest for its next visit, and their length. They must fit `requestBytesMax`. */
+  toldAddressesMax: 12,
+  toldAddressCharactersMax: 400,
   /** How many versions a followed directory remembers. Each interrupted update may have left files of its version. */
   basesMax: 8,
   /** The paths of one `send`. */
@@ -43,6 +46,8 @@ export const guestTimes = {
   /** The head start of each address over the next. It lets a direct connection win against a hub. */
   staggerMs: 250,
   redialMs: 1_000,
+  /** How long a guest looks for the owner in the local network, if no address answers at once. */
+  localSearchMs: 1_500,
   /** How often a guest tells a running `send` how far it is. */
   reportEveryMs: 1_000,
   /** How long a guest waits for an answer. The owner may have to look the link up among its members first. */

@@ -15,7 +15,9 @@ import { logged } from '../../base/failures.ts'
 import type { Scope } from '../../base/scope.ts'
 import { ThrottleShare } from '../../network/exchange/throttle.ts'
 import { newThrottles } from '../../network/exchange/throttled-network.ts'
+import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
 import { type Outgoing, outgoingAt } from '../gate/outgoing.ts'
+import { parseSetting } from '../home/config.ts'
 import type { Links } from '../links/links.ts'
 import { requireNoMount } from '../mounts/places.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
@@ -28,9 +30,10 @@ import { type GuestGetOptions, getByTicket } from './guest/get.ts'
 import { streamByTicket } from './guest/stream.ts'
 import { uploadFiles } from './guest/upload.ts'
 import type { GuestDeps } from './guest/visit.ts'
-import { type Issued, issueTicket, type TicketTerms } from './owner/issue.ts'
+import { findReach, type IssueDeps, type Issued, issueTicket, type TicketTerms } from './owner/issue.ts'
 import { linkOffer } from './owner/offer.ts'
 import { Reception } from './owner/reception.ts'
+import { issueOnOwnHost } from './owner/send-host.ts'
 import { type SendingOffer, sendOffer } from './owner/sending.ts'
 
 interface TicketsDeps
@@ -38,7 +41,7 @@ interface TicketsDeps
   operations: Operations
   reading: Reading
   links: () => Links
-  lifecycle: Pick<OnlineLifecycle, 'online' | 'need' | 'follow'>
+  lifecycle: Pick<OnlineLifecycle, 'online' | 'need' | 'follow' | 'config'>
 }
 
 /** This row of this table exists once the peer has issued a ticket. */
@@ -66,6 +69,9 @@ export class Tickets {
       get throttles() {
         return lifecycle.online?.components.exchange.throttles ?? newThrottles(clock, {})
       },
+      get mdns() {
+        return lifecycle.config.mdns
+      },
       expiredBeforeMs(periodMs) {
         // The pins keep a measure of elapsed time that jumps of the wall clock cannot inflate.
         const elapsedTime = lifecycle.need().components.pins.passed
@@ -87,17 +93,30 @@ export class Tickets {
 
   /** Makes a ticket, after ensuring that its guest will be received. */
   readonly issue = async (terms: TicketTerms, options: Abortable): Promise<Issued> => {
-    const { lifecycle, store, clock, log } = this.#deps
+    const { lifecycle, store } = this.#deps
     const online = lifecycle.need()
-    const { host, knownHubs, components } = online
 
     if (!this.#hasIssued) await store.table(tableName).write([{ put: issuedRow, value: Uint8Array.of(1) }])
     await this.#openReception(online)
+    return await issueTicket(this.#issueDeps(online), terms, options)
+  }
 
+  /** Tests this machine's reach once. The result gives any earlier ticket the present addresses. */
+  async renewer(options: Abortable): Promise<((ticket: string) => Issued) | undefined> {
+    const { online } = this.#deps.lifecycle
+    if (!online) return undefined
+
+    await this.#openReception(online)
+    const { ticketFor, opens, note } = await findReach(this.#issueDeps(online), options)
+    return (ticket) => ({ ticket: ticketFor?.(decodeGuestTicket(ticket)) ?? ticket, opens, note })
+  }
+
+  #issueDeps({ host, knownHubs, components }: Online): IssueDeps {
+    const { clock, log } = this.#deps
     const members = components.members
       .members()
       .filter(({ peer, state, liveness }) => peer !== host.network.self && state === 'joined' && liveness !== 'dead')
-    return await issueTicket({ host, hubs: knownHubs.wanted(), members, clock, log }, terms, options)
+    return { host, hubs: knownHubs.wanted(), members, clock, log }
   }
 
   /** The running `send` operations, by the secrets of their tickets. */
@@ -114,9 +133,21 @@ export class Tickets {
 
   /** As an owner: offers local files under a new ticket while the operation runs. */
   readonly send: Peer['send'] = (source, options = {}) => {
-    const { operations, home, clock, random } = this.#deps
+    const { operations, lifecycle, home, clock, random } = this.#deps
     const outgoingAt = (path: string): Promise<Outgoing> => this.#outgoingAt(path)
-    const sendDeps = { offers: this.#sendOffers, issue: this.issue, outgoingAt, home, clock, random }
+
+    // The rendezvous for one `send` gets a host of its own, so that the peer itself stays out of it.
+    const issue = async (terms: TicketTerms, { signal, scope }: Abortable & { scope: Scope }): Promise<Issued> => {
+      const rendezvous = parseSetting('rendezvous', options.rendezvous ?? 'off', 'send') as string
+      const issued = await this.issue(terms, { signal })
+      if (issued.opens === 'everybody' || rendezvous === 'off') return issued
+
+      const config = { ...lifecycle.config, announce: [], rendezvous }
+      const find = (secret: string) => (secret === terms.secret ? this.#sendOffers.get(secret) : undefined)
+      const hostDeps = { home, config, find, hubs: [], throttles: this.#guest.throttles, clock, random }
+      return await issueOnOwnHost(hostDeps, terms, { signal, scope })
+    }
+    const sendDeps = { offers: this.#sendOffers, issue, outgoingAt, home, clock, random }
 
     return operations.stream(options, (signal) => sendOffer(sendDeps, source, { ...options, signal }))
   }
@@ -175,7 +206,8 @@ export class Tickets {
   }
 
   /** Starts to receive guests, unless the reception is open already. */
-  #openReception({ host, components, folders, knownHubs }: Online): Promise<unknown> {
+  #openReception(online: Online): Promise<unknown> {
+    const { host, components, folders, knownHubs } = online
     const { reading, readable, operations, clock } = this.#deps
     const { throttles } = components.exchange
     const links = this.#deps.links()

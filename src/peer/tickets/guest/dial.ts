@@ -13,10 +13,13 @@ import { newIdentity } from '../../../network/p2p/identity.ts'
 import { NodeError } from '../../home/errors.ts'
 import { guestTimes } from '../limits.ts'
 import { linkService } from '../messages.ts'
+import { isInLocalNetwork, searchLocally } from './local-search.ts'
 
 export interface DialDeps {
   clock: Clock
   log: Log
+  /** Also look for the owner in the local network. */
+  mdns?: boolean
 }
 
 /** Throws LINK_UNAVAILABLE. */
@@ -43,8 +46,19 @@ export async function knockAt(
     return { channel, address }
   }
 
+  const attemptLocally = async (): ReturnType<typeof attempt> => {
+    await sleep(deps.clock, guestTimes.redialMs, signal)
+
+    const newAddresses = (await searchLocally(deps, peer, signal)).filter((address) => !addresses.includes(address))
+    return await Promise.any(newAddresses.map(attempt)).catch(() => {
+      throw new NodeError('LINK_UNAVAILABLE', 'it was not found in this local network')
+    })
+  }
+
   try {
-    return await Promise.any(addresses.map(attempt))
+    const attempts = addresses.map(attempt)
+    if (deps.mdns && addresses.some(isInLocalNetwork)) attempts.push(attemptLocally())
+    return await Promise.any(attempts)
   } catch (error) {
     options.signal?.throwIfAborted()
 

@@ -12,7 +12,7 @@ import { silentLog } from '../../../base/log.ts'
 import { type Random, systemRandom } from '../../../base/random.ts'
 import { newThrottles, type Throttles } from '../../../network/exchange/throttled-network.ts'
 import { decodeGuestTicket, type GuestTicket } from '../../../network/p2p/door/ticket.ts'
-import { readSettings } from '../../home/config.ts'
+import { mergeConfig, readSettings } from '../../home/config.ts'
 import { NodeError, type NodeErrorCode } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import { guestLimits, guestTimes } from '../limits.ts'
@@ -42,7 +42,8 @@ export async function guestDepsOf(home: Home): Promise<GuestDeps> {
     download: settings['limit.download'],
   })
 
-  return { home, throttles, clock: systemClock, random: systemRandom, log: countingLog(silentLog, systemClock) }
+  const { mdns } = mergeConfig({}, settings)
+  return { home, throttles, mdns, clock: systemClock, random: systemRandom, log: countingLog(silentLog, systemClock) }
 }
 
 const refusals: Record<GuestRefusal, [NodeErrorCode, string]> = {
@@ -80,6 +81,11 @@ export class Visit implements Disposable {
     this.#id = Buffer.from(deps.random.bytes(12)).toString('base64url')
     this.#password = password
     this.#addresses = this.ticket.addresses
+  }
+
+  /** Dials these addresses before those of the ticket. */
+  prefer(addresses: readonly string[]): void {
+    this.#addresses = [...new Set([...addresses, ...this.#addresses])]
   }
 
   /** Opens a connection for blocks. Throws unless the owner shows the content that a fixed ticket names. */
@@ -141,7 +147,7 @@ export class Visit implements Disposable {
 
     const disposalSignal = this.#disposal.signal
     disposalSignal.addEventListener('abort', () => channel.abort(disposalSignal.reason), { signal: channel.gone })
-    this.#addresses = [...new Set([address, ...this.#addresses])]
+    this.prefer([address])
 
     const dialog = new Dialog(channel)
     try {

@@ -25,7 +25,7 @@ export interface Issued extends Pick<LinkInfo, 'opens'> {
 
 export type TicketTerms = Omit<GuestTicket, 'peer' | 'addresses'>
 
-interface IssueDeps extends DialDeps {
+export interface IssueDeps extends DialDeps {
   host: Pick<Host, 'network' | 'status'>
   hubs: readonly PeerInfo[]
   members: readonly PeerInfo[]
@@ -33,22 +33,48 @@ interface IssueDeps extends DialDeps {
 
 const isDirect = (address: string): boolean => !address.includes('/p2p-circuit')
 
-/** The host must be serving guests. Throws REQUEST_INVALID if nobody could dial it. */
-export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: Abortable): Promise<Issued> {
-  const { network } = deps.host
-  const viaHubs = deps.hubs.flatMap(hubAddresses)
-  const viaMembers = furtherAddresses(network.addresses(), deps.members).filter((address) => !isRendezvous(address))
+/** The addresses for a ticket, as they are now. Each of the two kinds gets half of the ticket's room. */
+function addressesOf({ host: { network }, hubs, members }: IssueDeps): { own: string[]; forwarders: string[] } {
+  const viaHubs = hubs.flatMap(hubAddresses)
+  const viaMembers = furtherAddresses(network.addresses(), members).filter((address) => !isRendezvous(address))
   const directAddresses = network.addresses().filter(isDirect).map(withoutPeerId)
 
-  // Each of the two kinds gets half of the ticket's room.
   const addressesPerKind = ticketAddressesMax / 2
-  const forwarders = [...new Set([...viaHubs, ...viaMembers])].slice(0, addressesPerKind)
-  const ownAddresses = widestFirst(directAddresses).slice(0, addressesPerKind)
-  if (ownAddresses.length + forwarders.length === 0)
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `this machine has no address that a guest could connect to: set one with '${commands.configListen()}'`,
-    )
+  return {
+    own: widestFirst(directAddresses).slice(0, addressesPerKind),
+    forwarders: [...new Set([...viaHubs, ...viaMembers])].slice(0, addressesPerKind),
+  }
+}
+
+/** What a guest is told for its next visit. Members in this network are no use to a ticket, until this machine moves. */
+export function addressesForGuests(deps: IssueDeps): string[] {
+  const { own, forwarders } = addressesOf(deps)
+  const viaNeighbors = deps.members.flatMap((member) => hubAddresses(member).find((each) => !isRendezvous(each)) ?? [])
+  return [...new Set([...own, ...forwarders, ...viaNeighbors])]
+    .filter(({ length }) => length <= guestLimits.toldAddressCharactersMax)
+    .slice(0, guestLimits.toldAddressesMax)
+}
+
+/** The host must be serving guests. Throws REQUEST_INVALID if nobody could dial it. */
+export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: Abortable): Promise<Issued> {
+  const { ticketFor, opens, note } = await findReach(deps, options)
+  if (!ticketFor) throw new NodeError('REQUEST_INVALID', note)
+
+  return { ticket: ticketFor(terms), opens, note }
+}
+
+/** Tests from where a ticket works now. `ticketFor` is missing if this machine has no address. */
+export async function findReach(
+  deps: IssueDeps,
+  options: Abortable,
+): Promise<Omit<Issued, 'ticket'> & { ticketFor?: (terms: TicketTerms) => string }> {
+  const { network } = deps.host
+  const { own: ownAddresses, forwarders } = addressesOf(deps)
+  const addresses = [...ownAddresses, ...forwarders]
+  if (addresses.length === 0) {
+    const note = `this machine has no address that a guest could connect to: set one with '${commands.configListen()}'`
+    return { opens: 'machine', note }
+  }
 
   const forwardersToTest = forwarders.some(worksElsewhere) ? forwarders.filter(worksElsewhere) : forwarders
   const workingForwarder = await firstToForward(deps, network.self, forwardersToTest, options)
@@ -57,14 +83,16 @@ export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: 
   const usableAddresses = isBlocked ? ownAddresses.filter((address) => !isRendezvous(address)) : ownAddresses
   const { opens, note } = reachOf(usableAddresses, workingForwarder)
 
-  const hasSilentHub = viaHubs.length > 0 && workingForwarder === undefined
+  const hasSilentHub = deps.hubs.flatMap(hubAddresses).length > 0 && workingForwarder === undefined
   const warning = hasSilentHub
     ? '. Its hub did not forward a test: it is offline or outdated, or does not relay for this machine'
     : ''
+  const blockedNote =
+    isBlocked && opens !== 'everybody' ? '. No node of the rendezvous answers: UDP may be blocked' : ''
   return {
-    ticket: encodeGuestTicket({ ...terms, peer: network.self, addresses: [...ownAddresses, ...forwarders] }),
+    ticketFor: (terms) => encodeGuestTicket({ ...terms, peer: network.self, addresses }),
     opens,
-    note: note + warning,
+    note: note + warning + blockedNote,
   }
 }
 
@@ -73,7 +101,7 @@ function hubAddresses({ peer, addresses }: PeerInfo): string[] {
   return widestFirst(direct).slice(0, guestLimits.addressesPerHub)
 }
 
-/** Sorts addresses by how far they reach. Loopback addresses are kept only if there are no others. */
+/** Sorts addresses by how far they reach. Loopback addresses are kept only if there are no other direct ones. */
 function widestFirst(addresses: readonly string[]): string[] {
   const outward = addresses.filter((address) => !isLoopback(address))
   const rank = (address: string): number => {
@@ -81,7 +109,7 @@ function widestFirst(addresses: readonly string[]): string[] {
     return address.startsWith('/ip6/') ? 2 : 1
   }
 
-  const candidates = outward.length > 0 ? outward : addresses
+  const candidates = outward.every(isRendezvous) ? addresses : outward
   return candidates.toSorted((a, b) => rank(a) - rank(b))
 }
 

@@ -30,7 +30,8 @@ export interface SendingOffer extends Offer {
 interface SendingDeps extends Omit<GatherDeps, 'scope'> {
   /** The offers that guests can reach, by secret. */
   offers: Map<string, SendingOffer>
-  issue: (terms: TicketTerms, options: Abortable) => Promise<Issued>
+  /** `scope` lasts as long as the ticket. */
+  issue: (terms: TicketTerms, options: Abortable & { scope: Scope }) => Promise<Issued>
   clock: Clock
 }
 
@@ -84,7 +85,7 @@ export async function* sendOffer(deps: SendingDeps, source: SendSource, options:
   void untilExpiry(clock, expiresMs, ending.signal).then(revoke, revoke)
 
   try {
-    const issued = await deps.issue({ secret, root, expiresMs }, { signal })
+    const issued = await deps.issue({ secret, root, expiresMs }, { signal, scope })
     offer.info = infoOf(files, issued, { ...options, madeMs: clock.nowMs() })
     const sent = { ...issued, cid: root.toString(), ...counts }
     yield sent
