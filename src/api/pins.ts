@@ -87,6 +87,7 @@ export const pin = object({
   cid: text(),
   alsoAs: optional(text('the other version of the CID, if that is pinned too, or stays pinned after a removal')),
   label: optional(text('display name; not necessarily unique')),
+  forNames: optional(flag('only names keep it, so it ends when they change')),
   by: optional(text<PeerId>('the peer that created the pin')),
   since: optional(text('creation time, ISO 8601')),
   copies: count('requested replicas'),

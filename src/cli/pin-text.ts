@@ -135,9 +135,10 @@ export function pinValue({ cid, label = '' }: PinInfo): string {
 }
 
 /** The pin's label or CID, its size, its creation date and the machine that created it. */
-function origin({ cid, alsoAs, label, size, since, by }: PinInfo, nowMs: number): string[] {
+function origin({ cid, alsoAs, forNames, label, size, since, by }: PinInfo, nowMs: number): string[] {
   const parts = [label === undefined ? cid : oneLine(label)]
   if (alsoAs !== undefined) parts.push('under both CID versions')
+  if (forNames) parts.push('kept only for names')
   if (size !== null) parts.push(formatSize(size))
   if (since !== undefined) parts.push(dayOf(since, nowMs))
   if (by !== undefined) parts.push(`from ${by}`)

@@ -5,7 +5,9 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { timeOf } from '../../core/units.ts'
 import type { CoordinatorReport, ReportedHolder } from './messages.ts'
-import { cidsOf, copiesOf, endOf, isFolderState, type Pin } from './pin.ts'
+import { isOfAnyName } from './name-tags.ts'
+import { cidsOf, copiesOf, endOf, isFolderState, isWanted, type Pin } from './pin.ts'
+import { activeIds } from './removal-rules.ts'
 import { zonesIn } from './safety/tolerance.ts'
 import { holdersOf, isMoving, isUncounted, toleratedBy } from './verdict.ts'
 
@@ -37,6 +39,7 @@ export function infoOf(
 
   return {
     ...cidsOf(pin),
+    ...(isWanted(pin) && activeIds(pin).every(isOfAnyName) && { forNames: true }),
     copies,
     held: holders.length,
     ...(holders.length < copies && isUncounted(pin.holders, report) && { uncounted: true }),

@@ -427,6 +427,7 @@ function localInfo(pinning: PinningDeps, cid: CID, missing?: CID): PinInfo {
     cid: cid.toString(),
     ...(otherVersion && { alsoAs: otherVersion.toString() }),
     ...localLabelOf(pinning.store.pins, pinning.components, cid),
+    ...(pinning.store.pins.get(cid)?.isForNames && { forNames: true }),
     copies: 1,
     held: isHere ? 1 : 0,
     holders,

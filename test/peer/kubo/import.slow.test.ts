@@ -204,6 +204,21 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     assert.match(last.notes.join(), /public\.listen/)
   })
 
+  test('content that only a name keeps gets a pin of its own', async (t) => {
+    await using kubo = await emptyKubo()
+    const cid = await kubo.add('a site')
+    const { start } = await homesFor(t)
+
+    for (const peer of [await start('member'), await start('open', open)]) {
+      await peer.add(Buffer.from('a site'), { profile: 'unixfs-v0-2015', pin: false })
+      await peer.names.set('site', cid, { pin: true })
+      assert.equal((await peer.importKubo(kubo.url)).copied, 1)
+
+      await peer.names.remove('site')
+      assert.equal((await peer.status(cid)).cid, cid)
+    }
+  })
+
   test("a private swarm's content becomes public only with a confirmation", async (t) => {
     await using kubo = await emptyKubo()
     await kubo.add('for the swarm', '--pin-name', 'secret')

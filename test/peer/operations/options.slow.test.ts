@@ -351,6 +351,8 @@ const rows = {
   async 'names.set pin'({ peer }) {
     const [first, own, pinnedLater] = [await named(peer), await pinned(peer), await named(peer)]
     await peer.pinAdd(pinnedLater.value)
+    const flags = [first, pinnedLater].map(async ({ value }) => (await pinOf(peer, value)).forNames)
+    assert.deepEqual(await Promise.all(flags), [true, undefined])
 
     for (const value of [own, pinnedLater.value]) await peer.names.set(first.name, value, { pin: true })
     for (const { name } of [first, pinnedLater]) await peer.names.remove(name)

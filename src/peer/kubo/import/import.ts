@@ -118,7 +118,13 @@ function swarmWarning(swarm: Swarm): string {
 async function existingPins({ pinning }: ImportDeps, options: Abortable): Promise<Map<string, ExistingPin>> {
   const existing = new Map<string, ExistingPin>()
 
-  for await (const { cid, alsoAs, label, copies, held, state, expires, size } of listPins(pinning(), options)) {
+  for await (const { cid, alsoAs, forNames, label, copies, held, state, expires, size } of listPins(
+    pinning(),
+    options,
+  )) {
+    // Such a pin ends with the next write of its name.
+    if (forNames) continue
+
     const pin = { label, copies, held, state, expires, size }
     existing.set(cid, pin)
     if (alsoAs) existing.set(alsoAs, pin)

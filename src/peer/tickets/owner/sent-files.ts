@@ -207,7 +207,9 @@ class Hashing {
   }
 
   async #add(part: Outgoing): ReturnType<typeof addOutgoing> {
-    const { signal, onProgress } = this.#options
+    const { signal } = this.#options
+    // The path of a stream's copy means nothing to the user.
+    const onProgress = this.#files.isStream ? undefined : this.#options.onProgress
     const copies = (path: string, { size, mode }: { size: number; mode: number }): boolean => {
       const below = relative(part.path, path).replaceAll(sep, '/')
       return this.#budget.takes({ path: this.#shownPath(part, below), sizeBytes: size, mode })
