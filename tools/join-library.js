@@ -38,6 +38,9 @@ const common = {
   platform: 'node',
   // As in any ES module. esbuild would supply a function that throws.
   define: { require: 'undefined' },
+  // Indentation is a quarter of the size. Names stay for stack traces, and lines stay short enough to be shown in them.
+  minifyWhitespace: true,
+  lineLimit: 160,
   metafile: true,
   logLevel: 'error',
 }
@@ -54,7 +57,7 @@ export async function joinLibrary() {
   })
   // An error's `name` is that of its class. `keepNames` would keep it, but slows down every closure.
   for (const path of Object.keys(metafile.outputs)) {
-    const [renamed] = /\w+Error\d+ = class|class _\w+Error/.exec(await readFile(join(root, path), 'utf8')) ?? []
+    const [renamed] = /\w+Error\d+\s*=\s*class|class\s+_\w+Error/.exec(await readFile(join(root, path), 'utf8')) ?? []
     if (renamed) throw new Error(`joining has renamed an error: ${renamed}`)
   }
   // Splitting does not keep the order of imports, and the check must come first.
