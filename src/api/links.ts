@@ -15,6 +15,7 @@ const link = object({
   name: text('title shown to visitors'),
   type: word(['file', 'directory']),
   follows: flag('true if the link follows changes to a name or folder; false if it shows fixed content'),
+  snapshot: optional(flag('its ticket is for fixed content, so no change ever reaches a follower')),
   gone: optional(flag('the link shows nothing, because its target was removed; it works again if that is restored')),
   sending: optional(flag('the ticket of a running `send`, which ends with that call')),
   contents: optional(contents),

@@ -71,9 +71,13 @@ const follow = object({
   path: text(),
   cid: nullable(text(), 'the version in the directory; null before the first is complete'),
   updated: nullable(text(), 'when that version was written, ISO 8601'),
-  state: word(['current', 'updating', 'waiting', 'ended', 'unchecked'], "the result of this peer's last check"),
-  checked: optional(text('when it was found current, ISO 8601')),
-  why: optional(text('why it waits or has ended')),
+  state: word(
+    ['current', 'snapshot', 'incomplete', 'updating', 'waiting', 'ended', 'unchecked'],
+    "the result of this peer's last check; `snapshot` replaces `current` for fixed content",
+  ),
+  snapshot: optional(flag('the ticket is for fixed content, so no change will ever arrive')),
+  checked: optional(text('when it was last compared with the link, ISO 8601')),
+  why: optional(text('why it waits or has ended, or which entries are missing')),
 })
 export type FollowInfo = TypeOf<typeof follow>
 

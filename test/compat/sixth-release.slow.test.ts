@@ -1,7 +1,7 @@
 // Homes of release 0.6.0 with what that release added. Both releases run in this process, as libraries.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -44,6 +44,8 @@ describe(`upgrading homes of ${commit}`, { skip: (await lacksRelease(commit)) ??
   test('labels resolve in a mixed cluster with more members than copies', mixedLabels)
   test('API keys keep their rights, and a publication is served', keysAndPublication)
   test('a ticket opens, and a follow goes on', ticketAndFollow)
+  test('a follower works with an owner of that release', () => mixedFollow('old', openOld, openPresent))
+  test('an owner works with a follower of that release', () => mixedFollow('new', openPresent, openOld))
   test('an open peer keeps its local pins', openPeer)
 })
 
@@ -147,6 +149,20 @@ async function keysAndPublication() {
   await using stranger = await strangerAt(address)
   assert.equal(await stranger.ask(published.cid), 4)
   assert.equal(await stranger.ask(unpublished.cid), 0)
+}
+
+async function mixedFollow(name: string, openOwner: typeof openOld, openGuest: typeof openOld) {
+  const [album, output] = [at(`${name}-album`), at(`${name}-copy`)]
+  await writeTree(album, { 'before/one': '1' })
+  await using owner = await openOwner(`${name}-owner`)
+  await owner.folders.share(album)
+  await owner.wait()
+  const { ticket } = await owner.links.create(`${name}-album`, { ticket: true })
+
+  await using guest = await openGuest(`${name}-guest`)
+  await guest.get(ticket, { output, follow: true })
+  await rename(join(album, 'before'), join(album, 'after'))
+  await eventually('the rename arrives', async () => assert.equal((await readTree(output))['after/one'], '1'))
 }
 
 async function ticketAndFollow() {

@@ -29,10 +29,11 @@ export const registerFollow: Register = (parent) => {
   })
 }
 
-function followLine({ path, state, checked, why, updated }: FollowInfo): string {
+function followLine({ path, state, checked, why, updated, snapshot }: FollowInfo): string {
   const standing = checked ? `${state} at ${checked}` : state
   const lastChange = updated ? `, last changed ${updated}` : ''
+  const kind = snapshot ? ', from a snapshot that never changes' : ''
   const reason = why ? `: ${why}` : ''
 
-  return oneLine(`${path}  ${standing}${lastChange}${reason}`)
+  return oneLine(`${path}  ${standing}${lastChange}${kind}${reason}`)
 }

@@ -4,13 +4,17 @@ import { dirname, resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { GetOptions } from '../../api/content.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
 import { countingLog } from '../../base/failures.ts'
 import { silentLog } from '../../base/log.ts'
+import { futurePath } from '../../content/files/system/disk.ts'
+import { IncompleteError } from '../../content/files/write/missing.ts'
 import { nodesIn } from '../../core/rendezvous.ts'
 import { formatSize } from '../../core/units.ts'
 import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
-import { NodeError } from '../../peer/home/errors.ts'
+import { exitCodes, NodeError } from '../../peer/home/errors.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
+import { isSnapshotTicket } from '../../peer/tickets/follow/followed.ts'
 import { Follows } from '../../peer/tickets/follow/follows.ts'
 import { getByTicket } from '../../peer/tickets/guest/get.ts'
 import { streamByTicket } from '../../peer/tickets/guest/stream.ts'
@@ -102,20 +106,38 @@ async function follow(context: Context, deps: GuestDeps, ticket: string, options
 
   const follows = new Follows({ ...deps, log, expiredBeforeMs: trashCutoff(clock) })
 
+  const isSnapshot = isSnapshotTicket(ticket)
+  if (isSnapshot)
+    output.warn('this ticket is for a snapshot, so no change will ever arrive; ask for a link into a shared folder')
+
   await using peer = await context.peerIfRunning()
+  const path = options.output ?? (await follows.prepare(ticket, options)).path
   if (peer) {
-    const path = options.output ?? (await follows.prepare(ticket, options)).path
-    await reportGot(output, await peer.get(ticket, { ...options, output: path, follow: true }))
-    return output.say(`the peer keeps it current; '${commands.followRm(path)}' ends that`)
+    const got = await peer.get(ticket, { ...options, output: path, follow: true }).catch((error: unknown) => {
+      const isIncomplete = ['NAME_INVALID', 'GET_INCOMPLETE'].includes(codeOf(error) ?? '')
+      if (isIncomplete) output.say(`the peer goes on following; '${commands.followLs()}' shows what is missing`)
+      throw error
+    })
+    await reportGot(output, got)
+
+    const promise = isSnapshot ? 'the peer only restores missing files' : 'the peer keeps it current'
+    return output.say(`${promise}; '${commands.followRm(path)}' ends that`)
   }
 
-  const got = await follows.add(ticket, options)
-  await reportGot(output, got)
+  try {
+    await reportGot(output, await follows.add(ticket, { ...options, output: path }))
+  } catch (error) {
+    // The missing entries have been named, and later changes can still arrive.
+    if (isSnapshot || !(error instanceof IncompleteError)) throw error
+    process.exitCode = exitCodes.failed
+  }
+  if (isSnapshot) return
+
   output.say(
     await context.adaptAdvice(`following until interrupted; a running peer ('${commands.start()}') continues that`),
   )
 
-  const follower = follows.followerOf(got.path)
+  const follower = follows.followerOf(await futurePath(path))
   let step = await follower.step(signal)
   while (step.next === 'later') {
     await sleep(clock, step.delayMs, signal)

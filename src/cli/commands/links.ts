@@ -110,6 +110,7 @@ async function reportLink(output: Output, link: LinkInfo): Promise<void> {
   }
   if (ticketNote) {
     const command = upload ? commands.sendTo('PATH') : commands.get('TICKET')
+    if (link.snapshot) lines.push(snapshotNote)
     lines.push(ticketNote, `the other person runs '${command}'`)
   }
 
@@ -126,6 +127,7 @@ const registerManaging: Register = (link) => {
         await output.result(info, line(info))
 
         if (info.ticketNote) output.say(info.ticketNote)
+        if (info.snapshot) output.say(snapshotNote)
         if (info.upload?.closed)
           output.say('an upload link also closes when another item takes the name of its directory')
         if (info.gone)
@@ -149,6 +151,9 @@ const registerManaging: Register = (link) => {
     }),
   })
 }
+
+const snapshotNote =
+  'the ticket is for a snapshot: later changes never reach a follower, as they would with a link into a shared folder'
 
 const audienceTexts = {
   machine: 'on this machine alone',

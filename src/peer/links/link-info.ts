@@ -36,6 +36,7 @@ export function infoOf(
     follows,
     ...(web && { web: true }),
     ...(ticket && { ticket: ticket.text, ticketNote: ticket.note }),
+    ...(ticket && !follows && !inbox && { snapshot: true }),
     password: password !== undefined,
     made: new Date(madeMs).toISOString(),
     ...(inbox && { upload: { maxSize: inbox.maxBytes, size: inbox.bytes, files: inbox.files } }),

@@ -60,6 +60,9 @@ const refusal = word('refusal', [
 ])
 export type GuestRefusal = TypeOf<typeof refusal>
 
+/** A directory's stamp changes with any mode or time below it. Only a shared folder has one, and not before 0.7.0. */
+const stamp = maybe(text('stamp', 16))
+
 const answer = rows('answer', 'kind', {
   refused: { refusal },
   shown: {
@@ -80,6 +83,8 @@ const answer = rows('answer', 'kind', {
         ),
       }),
     ),
+    /** Of the root, in the first answer of a visit. */
+    stamp,
   },
   /** An owner before 0.7.0 does not keep paths: it reads only the name and size of a header. */
   ready: { keepsPaths: flag },
@@ -92,7 +97,7 @@ export const pathLists = message(list('list of paths', text('path', guestLimits.
   refuse,
 })
 
-const attributes = row('attributes', { mode: maybe(count('mode', 0o777)), mtimeMs: maybe(integer('time')) })
+const attributes = row('attributes', { mode: maybe(count('mode', 0o777)), mtimeMs: maybe(integer('time')), stamp })
 export const attributeLists = message(list('list of attributes', attributes, guestLimits.pathsMax), { refuse })
 
 const report = row('report', {

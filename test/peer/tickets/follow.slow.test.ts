@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import {
   appendFileSync,
-  existsSync,
+  chmodSync,
   mkdirSync,
   readdirSync,
   renameSync,
@@ -15,6 +15,8 @@ import {
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
 import fc from 'fast-check'
+import { countingLog } from '../../../src/base/failures.ts'
+import { silentLog } from '../../../src/base/log.ts'
 import { isNeverShared } from '../../../src/folders/ignore/left-out.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { emptyTrash } from '../../../src/peer/tickets/follow/apply.ts'
@@ -29,7 +31,8 @@ const machines = await clusterOf([{}])
 after(() => machines[Symbol.asyncDispose]())
 const [owner] = machines
 const guest = await machines.start('guest')
-const deps = await guestDepsOf(new Home(guest.at('other-home')))
+const guestDeps = await guestDepsOf(new Home(guest.at('other-home')))
+const deps = { ...guestDeps, log: countingLog(silentLog, guestDeps.clock), expiredBeforeMs: () => 0 }
 const follows = new Follows(deps)
 
 /** One update, as in the background. Each send of a directory has the same source, and so continues the last. */
@@ -192,20 +195,127 @@ test('originals that the follower had first stay, and following again brings bac
   assert.deepEqual(visible('party'), { a: 'mine', b: 'cropped', 'b (my version)': 'also mine', 'sub/c': 'theirs' })
 })
 
-test('a rename that changes only the case arrives on a disk that shows one file under both names', async () => {
-  owner.writeAll('cased', { 'A.JPG': 'photo' })
-  await update('cased')
-  renameSync(owner.at('cased/A.JPG'), owner.at('cased/a.jpg'))
+/** A link into a new shared folder, and one follower whose steps the test runs. */
+async function following(name, files) {
+  owner.writeAll(name, files)
+  await owner.peer.folders.share(owner.at(name))
+  await owner.peer.wait({ folder: name })
+  const { ticket } = await owner.peer.links.create(name, { ticket: true })
+  await follows.add(ticket, { output: guest.at(name) })
 
-  // The second name exists only while the update is planned, as it would not survive the first.
-  const alias = guest.write('cased/a.jpg', 'photo')
-  let isStaged = false
-  const onProgress = ({ done }) => {
-    isStaged ||= done > 0 && existsSync(guest.at('cased/.potluck-follow/incoming'))
-    if (isStaged) rmSync(alias, { force: true })
+  const follower = follows.followerOf(guest.at(name))
+  const until = (what, check) =>
+    eventually(what, async () => {
+      await follower.step(new AbortController().signal)
+      assert.equal(follower.standing.state, 'current', follower.standing.why)
+      return await check()
+    })
+  await until('it is current', () => true)
+  return until
+}
+
+test('a mode or a time follows alone, but not onto a file that the follower has edited', async () => {
+  const names = ['top', 'a/b/script', 'a/edited']
+  const until = await following('modes', Object.fromEntries(names.map((name) => [name, name])))
+  const statOf = (name) => statSync(guest.at('modes', name))
+  guest.write('modes/a/edited', 'mine')
+  const edited = statOf('a/edited')
+  const script = statOf('a/b/script')
+
+  utimesSync(owner.at('modes/a/edited'), 1_000, 1_000)
+  chmodSync(owner.at('modes/a/b/script'), 0o755)
+  chmodSync(owner.at('modes/a/b'), 0o700)
+  utimesSync(owner.at('modes/top'), 2_000, 2_000)
+  await until('they arrive', () => {
+    const modes = ['a/b/script', 'a/b'].map((name) => (statOf(name).mode & 0o777).toString(8))
+    return modes.join() === '755,700' && statOf('top').mtimeMs === 2_000_000
+  })
+  assert.deepEqual([statOf('a/b/script').ino, statOf('a/edited').mtimeMs], [script.ino, edited.mtimeMs])
+})
+
+test('what the follower deletes comes back while the link is unchanged, and then a check writes nothing', async () => {
+  const files = { one: '1', 'a/b/two': '2', 'c/three': '3' }
+  const until = await following('deleted', files)
+  const row = join(follows.directory, storeNameOf(guest.at('deleted')), 'link')
+  const untilIdle = async () => {
+    let earlier: bigint | undefined
+    await until('it is idle', () => {
+      const last = earlier
+      earlier = statSync(row, { bigint: true }).ctimeNs
+      return last === earlier
+    })
   }
-  await update('cased', { onProgress })
-  assert.deepEqual([isStaged, visible('cased')], [true, { 'a.jpg': 'photo' }])
+
+  await untilIdle()
+  rmSync(guest.at('deleted/a/b/two'))
+  rmSync(guest.at('deleted/c'), { recursive: true })
+  guest.write('deleted/c', 'mine')
+  await until('it has checked', () => true)
+  assert.deepEqual(visible('deleted'), { ...files, 'c (my version)': 'mine' })
+  await untilIdle()
+})
+
+test('renames and swaps are moves, and edits inside a renamed directory stay', async () => {
+  const large = bytesOf(2 * MiB, 1)
+  owner.writeAll('moves', { x: 'x', y: 'y', file: 'file', 'old/deep/large': large, 'old/edited': 'theirs' })
+  await update('moves')
+  guest.writeAll('moves', { 'old/edited': 'mine', 'old/own': 'own' })
+  const inodes = (...names) => names.map((name) => statSync(guest.at('moves', name)).ino)
+  const before = inodes('x', 'y', 'file', 'old/deep/large')
+
+  renameSync(owner.at('moves/old'), owner.at('moves/new'))
+  rmSync(owner.at('moves/file'))
+  owner.writeAll('moves', { x: 'y', y: 'x', 'file/inside': 'file', 'new/added': 'added', copy: 'x' })
+  await update('moves')
+
+  const after = inodes('y', 'x', 'file/inside', 'new/deep/large')
+  assert.deepEqual(after.slice(1), before.slice(1))
+  assert.ok(inodes('y', 'copy').includes(before[0]))
+  assert.deepEqual(visible('moves'), { ...owner.readAll('moves'), 'old/edited': 'mine', 'old/own': 'own' })
+  assert.deepEqual(trashed('moves'), [])
+})
+
+test('an update that stops in the middle of its moves loses nothing, whatever the owner does next', async () => {
+  owner.writeAll('stopped', { a: 'a', b: 'b', x: 'x', y: 'y' })
+  await update('stopped')
+  const { ino } = statSync(guest.at('stopped/a'))
+
+  guest.write('stopped/.potluck-follow/trash', 'in the way')
+  owner.writeAll('stopped', { a: null, b: null, x: 'a', y: 'b' })
+  await assert.rejects(update('stopped'))
+  assert.deepEqual(visible('stopped'), { x: 'x', y: 'y' })
+
+  rmSync(guest.at('stopped/.potluck-follow/trash'))
+  owner.writeAll('stopped', { x: 'x', y: null, 'else/where': 'a' })
+  await update('stopped')
+  assert.deepEqual(visible('stopped'), owner.readAll('stopped'))
+  assert.deepEqual([statSync(guest.at('stopped/else/where')).ino, trashed('stopped')], [ino, ['b', 'y']])
+})
+
+test('a withheld file is named, its earlier version stays, and the rest arrives', async () => {
+  const first = bytesOf(40 * MiB, 1)
+  owner.writeAll('withheld', { large: 'earlier' })
+  await update('withheld')
+
+  owner.writeAll('withheld', { large: first, small: 'small' })
+  await using sent = await sending(owner.peer, owner.at('withheld'))
+  owner.write('withheld/large', 'changed')
+  const adding = follows.add(sent.ticket, { output: guest.at('withheld') })
+  await assert.rejects(adding, { code: 'GET_INCOMPLETE', message: /withheld.large'/ })
+  assert.deepEqual(visible('withheld'), { large: 'earlier', small: 'small' })
+
+  await update('withheld')
+  assert.deepEqual(visible('withheld'), { large: 'changed', small: 'small' })
+})
+
+test('a snapshot is never called current', async () => {
+  owner.writeAll('fixed', { a: 'a' })
+  const { ticket, snapshot } = await owner.peer.links.create(owner.at('fixed'), { ticket: true })
+  const got = await guest.peer.get(ticket, { output: guest.at('fixed'), follow: true })
+  const [listed] = await Array.fromAsync(guest.peer.follows.list())
+  await guest.peer.follows.remove(guest.at('fixed'))
+
+  assert.deepEqual([snapshot, got.snapshot, listed.snapshot, listed.state], [true, true, true, 'snapshot'])
 })
 
 test("a sender's name does not lead into an existing directory, nor into one that follows another link", async () => {

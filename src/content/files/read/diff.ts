@@ -68,6 +68,25 @@ export async function* diffTrees(
   yield* comparison.changesAt([], await Promise.all([before && openRoot(before, options), openRoot(after, options)]))
 }
 
+/** Like `diffTrees`, for the entries of one directory, which it does not read. What is no directory has no entries. */
+export async function* diffEntries(
+  before: Tree | undefined,
+  after: Tree | undefined,
+  options: Abortable,
+): AsyncGenerator<Pair<Link>, void> {
+  const openDirectory = async (tree: Tree | undefined): Promise<Opened | undefined> => {
+    if (!tree || tree.root.code === codecs.raw) return undefined
+
+    const root = await openRoot(tree, options)
+    return root.entry.type === 'directory' ? root : undefined
+  }
+  const either = before ?? after
+  if (!either) return
+
+  const comparison = new Comparison([either.reader, (after ?? either).reader], options)
+  yield* comparison.differingLinks([await openDirectory(before), await openDirectory(after)])
+}
+
 /** True also for the two versions of one CID. */
 export function isSameContent(a: CID, b: CID): boolean {
   return a.code === b.code && Buffer.compare(a.multihash.bytes, b.multihash.bytes) === 0
@@ -96,14 +115,14 @@ class Comparison {
     if (!isOnlyParent || this.#options.withParents) yield { names, before: before?.entry, after: after?.entry }
     if (!oldDirectory && !newDirectory) return
 
-    for await (const pair of this.#opening(this.#differingLinks([oldDirectory, newDirectory]))) {
+    for await (const pair of this.#opening(this.differingLinks([oldDirectory, newDirectory]))) {
       const { name } = (pair[0] ?? pair[1])!.entry
       yield* this.changesAt([...names, name], pair)
     }
   }
 
   /** The entries that differ between two directories, or between two shards at `depth` in their directories. */
-  async *#differingLinks([before, after]: Pair<Opened>, depth = 0): AsyncGenerator<Pair<Link>, void> {
+  async *differingLinks([before, after]: Pair<Opened>, depth = 0): AsyncGenerator<Pair<Link>, void> {
     const oldNode = before?.node
     const newNode = after?.node
     if (oldNode?.type === 'shard' && newNode?.type === 'shard' && oldNode.slotBits === newNode.slotBits)
@@ -134,7 +153,7 @@ class Comparison {
       const oldLinks = this.#linksInSlot(0, oldSlot)
       const newLinks = this.#linksInSlot(1, newSlot)
       const areShards = oldSlot?.entry.name === '' && newSlot?.entry.name === ''
-      yield* areShards ? this.#differingLinks([oldSlot, newSlot], depth + 1) : differingByName(oldLinks, newLinks)
+      yield* areShards ? this.differingLinks([oldSlot, newSlot], depth + 1) : differingByName(oldLinks, newLinks)
     }
   }
 

@@ -1,7 +1,7 @@
 // Checks an existing path before it is written: whether it has the right content already, and whether it may be
 // replaced. Raw leaves are compared by hash without being fetched, so a resumed download fetches only what is missing.
 
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -107,15 +107,21 @@ export async function placeLink(path: string, target: Uint8Array, { overwrite = 
   return true
 }
 
-/** True if the file system treats names that differ only in case or Unicode normalization as the same name. */
-export async function foldsNames(folder: string, random: Random): Promise<boolean> {
+/** Gives the same text for two names if a disk treats them as one. */
+export type NameKey = (name: string) => string
+
+/** Tests whether the file system ignores case, and whether it ignores the Unicode form. exFAT ignores only case. */
+export async function nameKeyIn(folder: string, random: Random): Promise<NameKey> {
   // Create a file with É in its name, and look for it with é, and with E followed by a combining accent.
   const probe = temporaryPath(join(folder, '\u00c9'), random)
-  await writeWhole({ random }, probe, [])
+  await writeWhole({ random }, probe, [], { isSynced: false })
 
-  const otherSpellings = ['\u00e9', 'E\u0301'].map((letter) => probe.replace('\u00c9', letter))
-  const found = await Promise.all(otherSpellings.map(describe))
-
+  const otherSpellings = ['\u00e9', 'E\u0301'].map((letter) => basename(probe).replace('\u00c9', letter))
+  const [ignoresCase, ignoresForm] = await Promise.all(otherSpellings.map((name) => describe(join(folder, name))))
   await remove(probe)
-  return found.some((stats) => stats !== undefined)
+
+  return (name) => {
+    const normalized = ignoresForm ? name.normalize('NFC') : name
+    return ignoresCase ? normalized.toLowerCase() : normalized
+  }
 }

@@ -8,7 +8,7 @@ import type { Random } from '../../../base/random.ts'
 import { limits } from '../../../core/limits.ts'
 import { FilesError } from '../errors.ts'
 import { describe, makeFolder, readFolder, removeFolder } from '../system/disk.ts'
-import { foldsNames } from './already-there.ts'
+import { type NameKey, nameKeyIn } from './already-there.ts'
 import type { MissingReason } from './missing.ts'
 import { foldedName, windowsProblemOf } from './names.ts'
 import { temporaryPath } from './temporary.ts'
@@ -18,8 +18,7 @@ const riskyCharacters = /[\\:*?"<>|\u0001-\u001f]/g
 
 export class NameChecks {
   readonly #random: Random
-  /** Whether the disk treats names that differ only in case or Unicode form as one. Tested when it first matters. */
-  #foldsNames: boolean | undefined
+  #nameKey: NameKey | undefined
   readonly #allowsKind = new Map<string, boolean>()
 
   constructor(random: Random) {
@@ -48,15 +47,16 @@ export class NameChecks {
     return isAllowed ? undefined : 'name'
   }
 
-  /** Whether two names that differ only in case or Unicode form would be one entry of this directory. */
-  async foldsNames(folder: string): Promise<boolean> {
-    this.#foldsNames ??= await foldsNames(folder, this.#random)
-    return this.#foldsNames
+  /** How the disk compares names. It is tested when it first matters. */
+  async keyIn(folder: string): Promise<NameKey> {
+    this.#nameKey ??= await nameKeyIn(folder, this.#random)
+    return this.#nameKey
   }
 
   /** For a name that differs from another only in case or Unicode form: throws if the disk treats them as one. */
   async requireDistinct(folder: string, name: string): Promise<void> {
-    if (!(await this.foldsNames(folder))) return
+    const keyOf = await this.keyIn(folder)
+    if (![keyOf('\u00e9'), keyOf('E\u0301')].includes(keyOf('\u00c9'))) return
 
     throw new FilesError(
       'NAME_INVALID',

@@ -386,7 +386,9 @@ class TreeWriter implements AsyncDisposable {
     const namesOnDisk = isListed ? await this.#removeLeftovers(path) : []
     const foldedOnDisk = new Set(namesOnDisk.map(foldedName))
     const names = new Set<string>()
-    const foldedNames = new Set<string>()
+    const firstSpellings = new Map<string, string>()
+    // The disk's own keys, only of the names that resemble another.
+    const takenKeys = new Set<string>()
 
     const links = only?.links.get(path) ?? linksIn(this.#reader, directory, { signal: this.#lanes.signal })
     for await (const link of links) {
@@ -401,12 +403,17 @@ class TreeWriter implements AsyncDisposable {
       names.add(name)
 
       let reason = this.#names.mayRefuse(name) ? await this.#names.refusalOf(path, name) : undefined
-      if (foldedNames.has(folded) && (await this.#names.foldsNames(path))) reason ??= 'twin'
+      const firstSpelling = firstSpellings.get(folded)
+      if (firstSpelling !== undefined) {
+        const keyOf = await this.#names.keyIn(path)
+        if (takenKeys.add(keyOf(firstSpelling)).has(keyOf(name))) reason ??= 'twin'
+        takenKeys.add(keyOf(name))
+      }
       if (reason) {
         this.#missing.add({ path: entryPath, reason })
         continue
       }
-      foldedNames.add(folded)
+      firstSpellings.set(folded, firstSpelling ?? name)
 
       const isAbsent = fresh || (isListed && !foldedOnDisk.has(folded))
       const entry = { cid, path: entryPath, sizeBytes: tsize, fresh: isAbsent }

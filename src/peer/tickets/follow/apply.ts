@@ -1,13 +1,14 @@
 // Applies downloaded (*staged*) changes to a followed directory: one that this machine, the *follower*, keeps equal to
 // a link of another person, the *owner*. It only moves files, and never over another one:
-// - A file that is exactly what the owner had goes to the trash, which keeps it for 30 days.
+// - A file that is exactly what the owner had goes to the trash, which keeps it for 30 days, unless it was renamed.
 // - Anything else is the follower's own. It stays, under a new name if the owner's version needs its place.
 import { rm } from 'node:fs/promises'
 import { dirname, join, parse } from 'node:path'
-import { missingBlock } from '../../../base/failures.ts'
+import { missingBlock, useFallback } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import {
   describe,
+  makeFolder,
   makeFolders,
   markAt,
   moveNew,
@@ -17,6 +18,7 @@ import {
   syncPath,
 } from '../../../content/files/system/disk.ts'
 import { followDirectory } from '../../../content/files/write/temporary.ts'
+import { clearParking, parkSources } from './moves.ts'
 import { type Change, isOnDisk, type Versions } from './plan.ts'
 import { stagedNameOf, stagingOf } from './stage.ts'
 
@@ -35,13 +37,27 @@ export async function applyChanges(versions: Versions, changes: readonly Change[
   const trash = join(trashOf(top), new Date(nowMs).toISOString().replaceAll(':', '_'))
   const setAside: string[] = []
   const failures: unknown[] = []
+  const parked = await parkSources(versions, changes, nowMs)
 
   for (const change of changes) {
     signal.throwIfAborted()
     try {
       await requireRealParents(top, change.names)
+      if (change.source && !parked.has(change))
+        throw new FilesError('FILE_CHANGED', `'${change.source.path}' was changed while it was being moved`)
+
+      const path = join(top, ...change.names)
+      const staged = parked.get(change) ?? join(stagingOf(top), stagedNameOf(change))
+      const place = () => (change.isBareDirectory ? ensureDirectory(path) : moveNew(staged, path))
+      if (change.isRestoration) {
+        // If the path is taken again, a program was only saving the file.
+        await place()
+        continue
+      }
+
       await removeOwnersVersion(versions, change, trash)
-      if (change.after) setAside.push(...(await moveIntoPlace(top, change)))
+      // What still takes the path belongs to the follower, so rename it and try again.
+      while (change.after && !(await place())) setAside.push(await renameAsOwn(path))
     } catch (error) {
       failures.push(error)
     }
@@ -51,9 +67,12 @@ export async function applyChanges(versions: Versions, changes: readonly Change[
   // Make the changes durable. The caller will record the new version, and never look at these paths again.
   const parents = new Set(changes.map(({ names }) => dirname(join(top, ...names))))
   for (const directory of parents) {
-    if ((await describe(directory))?.isDirectory()) await syncPath(directory)
+    // A file may have replaced one of its parents.
+    const stats = await describe(directory).catch(useFallback)
+    if (stats?.isDirectory()) await syncPath(directory)
   }
 
+  await clearParking(top, trash)
   await rm(stagingOf(top), { recursive: true, force: true })
   return setAside
 }
@@ -95,14 +114,9 @@ async function removeOwnersVersion(
   }
 }
 
-async function moveIntoPlace(top: string, change: Change): Promise<string[]> {
-  const path = join(top, ...change.names)
-  const staged = join(stagingOf(top), stagedNameOf(change))
-  const setAside: string[] = []
-
-  // `moveNew` returns false if the path is taken. What is there belongs to the follower, so rename it and try again.
-  while (!(await moveNew(staged, path))) setAside.push(await renameAsOwn(path))
-  return setAside
+/** False if something else takes the path. */
+async function ensureDirectory(path: string): Promise<boolean> {
+  return (await makeFolder(path)) || (await describe(path))?.isDirectory() === true
 }
 
 async function renameAsOwn(path: string): Promise<string> {

@@ -2,24 +2,32 @@
 // small block store (a *guest store*) in `follows/` of the home directory. They are separate from the peer's database,
 // so that a command can follow without locking the home. Each change holds the store's lock.
 
-import { join } from 'node:path'
+import { dirname, join, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Got } from '../../../api/content.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { makeFolders, readSmall, describe as statIfExists, syncPath } from '../../../content/files/system/disk.ts'
+import { MissingEntries } from '../../../content/files/write/missing.ts'
+import { NameChecks } from '../../../content/files/write/name-checks.ts'
 import { followDirectory, writeWhole } from '../../../content/files/write/temporary.ts'
 import { cid, count, list, map, maybe, message, type TypeOf, text } from '../../../core/shapes.ts'
+import { decodeGuestTicket } from '../../../network/p2p/door/ticket.ts'
 import { NodeError } from '../../home/errors.ts'
 import { GuestDownload } from '../guest/download.ts'
 import { type GuestStore, openGuestStore, removeGuestStore } from '../guest/guest-store.ts'
+import { Reporter } from '../guest/reporter.ts'
 import { type GuestDeps, Visit } from '../guest/visit.ts'
 import { guestLimits } from '../limits.ts'
+import type { Shown } from '../messages.ts'
 import { applyChanges, emptyTrash } from './apply.ts'
+import { followAttributes, forgetAttributes } from './attributes.ts'
+import { withMoves } from './moves.ts'
 import { Originals } from './originals.ts'
-import { changesBelow } from './plan.ts'
+import { changesBelow, type Versions } from './plan.ts'
 import { stageChanges } from './stage.ts'
+import { WatchedDirectories } from './watched.ts'
 
 const rowBytesMax = 64 * 1024
 /** The store keeps each version that the directory may have under this prefix and its CID. */
@@ -38,6 +46,8 @@ const followRow = map('followed link', {
    */
   bases: list('list of versions', maybe(cid('CID')), guestLimits.basesMax),
   updatedMs: maybe(count('time')),
+  /** The owner's stamp of the modes and times that the directory has. */
+  stamp: maybe(anyText),
 })
 export type FollowRow = TypeOf<typeof followRow>
 
@@ -48,18 +58,27 @@ const rows = message(followRow, {
 /** The `bases` of a directory that has not been updated yet: one version without any files. */
 const initialBases = [undefined]
 
+/** True for the ticket of a fixed link, a local path or a `send`, whose content never changes. */
+export const isSnapshotTicket = (ticket: string): boolean => decodeGuestTicket(ticket).root !== undefined
+
 interface UpdateOptions extends LongOptions {
-  /** Also looks at the paths that have not changed, and brings back those that are missing. */
+  /** Compares every directory, also those that seem unchanged. */
   repairs?: boolean
 }
 
 export class Followed {
+  /** What the last update could not write. */
+  missing = new MissingEntries()
+  /** Whether the last update was from a snapshot. */
+  isSnapshot = false
   readonly #deps: GuestDeps
   readonly #directory: string
+  readonly #watched: WatchedDirectories
 
   constructor(deps: GuestDeps, directory: string) {
     this.#deps = deps
     this.#directory = directory
+    this.#watched = new WatchedDirectories(deps.clock)
   }
 
   /** Undefined if the directory is not followed. */
@@ -68,7 +87,7 @@ export class Followed {
     return rows.decode(await readSmall(this.#rowPath, rowBytesMax))
   }
 
-  async begin(given: Omit<FollowRow, 'bases' | 'updatedMs'>, options: Abortable): Promise<void> {
+  async begin(given: Omit<FollowRow, 'bases' | 'updatedMs' | 'stamp'>, options: Abortable): Promise<void> {
     await using _locked = await openGuestStore(this.#deps, this.#directory, options)
     // The marker is potluck's own directory inside the followed one. If it is gone, so is what was written before.
     const marker = join(given.path, followDirectory)
@@ -76,14 +95,16 @@ export class Followed {
     const continues = earlier?.source === given.source && (await statIfExists(marker)) !== undefined
 
     await makeFolders(given.path)
-    const row = continues ? { ...earlier, ...given } : { ...given, bases: initialBases, updatedMs: undefined }
+    const row = continues
+      ? { ...earlier, ...given }
+      : { ...given, bases: initialBases, updatedMs: undefined, stamp: undefined }
     await this.#save(row)
     await makeFolders(marker)
   }
 
-  /** Brings the directory up to date. It writes nothing, and returns undefined, if there is nothing to do. */
+  /** Brings the directory up to date. Returns undefined if it was. Check `missing` afterwards. */
   async update(options: UpdateOptions): Promise<Got | undefined> {
-    const { path, ticket, password, bases } = await this.#needRow()
+    const { path, ticket, password, bases, stamp } = await this.#needRow()
     const marker = join(path, followDirectory)
     if (!(await statIfExists(marker))?.isDirectory())
       throw new FilesError('NOT_FOUND_PATH', `'${marker}' is missing: mount its disk, or follow the ticket again`)
@@ -91,8 +112,13 @@ export class Followed {
     // Connect to the link's owner. `shown.root` is the version that the link has now.
     using visit = new Visit(this.#deps, ticket, password)
     const { dialog, shown } = await visit.look(options)
-    const isUpToDate = bases.every((base) => shown.root.equals(base))
-    if (isUpToDate && !options.repairs) return undefined
+    this.isSnapshot = isSnapshotTicket(ticket)
+    if (options.repairs) this.#watched.clear()
+    await this.#watched.check()
+
+    const hasVersion = bases.every((base) => shown.root.equals(base)) && (this.isSnapshot || shown.stamp === stamp)
+    const awaitsFiles = this.missing.listed.some(({ reason }) => reason === 'withheld')
+    if (hasVersion && this.#watched.has(path) && !awaitsFiles) return undefined
 
     await using guestStore = await openGuestStore(this.#deps, this.#directory, options)
     // Another process may have changed it before the lock was taken.
@@ -105,7 +131,19 @@ export class Followed {
       { visit, dialog, shown: { ...shown, isFolder: true } },
       options,
     )
-    return await this.#write(row, guestStore, download, options).catch(download.explain)
+    // A running `send` hears of the first update.
+    using reporter = new Reporter(this.#deps.clock, options)
+    if (options.repairs) reporter.start(download)
+
+    const writing = this.#write(row, guestStore, download, { ...options, onProgress: reporter.onProgress })
+    const got = await writing.catch((error: unknown) => {
+      // The directories were compared, but not corrected.
+      this.#watched.clear()
+      return download.explain(error)
+    })
+
+    await reporter.finish({ withheld: this.missing.withheld, refused: this.missing.refused })
+    return got
   }
 
   /** Empties the old trash, and frees the nodes of earlier versions. */
@@ -128,10 +166,10 @@ export class Followed {
     { store, pieces }: GuestStore,
     download: GuestDownload,
     { onProgress, repairs = false }: UpdateOptions,
-  ): Promise<Got> {
+  ): Promise<Got | undefined> {
     const { clock, random } = this.#deps
     const { content, signal } = download
-    const { root } = download.shown
+    const { root, stamp, hasAttributes } = download.shown
     const { path } = row
     const startMs = clock.monotonicMs()
 
@@ -139,31 +177,67 @@ export class Followed {
 
     // `originals` lists the files that this machine had before the owner did. They never go to the trash.
     const originals = new Originals(store.table('originals'))
-    const context = { top: path, stored: store.readable, content, originals, repairs, signal }
+    const nameChecks = new NameChecks(random)
+    const versions: Versions = {
+      top: path,
+      stored: store.readable,
+      content,
+      originals,
+      watched: this.#watched,
+      nameChecks,
+      nameKeyOf: await nameChecks.keyIn(join(path, followDirectory)),
+      missing: unreadableIn(download.shown, path),
+      signal,
+    }
 
-    // Find out what differs from the earlier versions, and download it into a staging directory.
-    const topLevel: string[] = []
-    const changes = await Array.fromAsync(changesBelow(context, topLevel, row.bases, root))
-    const size = await stageChanges({ store, pieces, download, random, onProgress }, context, changes)
+    // Find out what differs from the earlier versions and from the disk, and download it into a staging directory.
+    this.#forgetIncomplete()
+    const differences = await Array.fromAsync(changesBelow(versions, [], row.bases, root))
+    const changes = await withMoves(versions, differences)
+    const staged = await stageChanges({ store, pieces, download, random, onProgress }, versions, changes)
+    const changedPaths = staged.ready.map(({ names }) => join(path, ...names))
 
     // From here on the directory may have files of the new version, which a later update must recognize. So store the
     // version's root block, and add it to the bases, before any file changes.
     const rootOnly = { signal, linksOf: () => [] }
+    const bases = withBase(row.bases, root)
+    const table = store.table('attributes')
     await content.fetchDag(root, rootOnly)
     await originals.save()
+    await forgetAttributes(table, changedPaths)
     await store.pins.keep(versionPrefix + root, root)
-    await this.#save({ ...row, bases: withBase(row.bases, root) })
+    await this.#save({ ...row, bases })
 
-    const setAside = await applyChanges(context, changes, clock.nowMs())
-    await this.#save({ ...row, bases: [root], updatedMs: Math.floor(clock.nowMs()) })
+    const setAside = await applyChanges(versions, staged.ready, clock.nowMs())
+    await originals.forget(changedPaths)
+    this.missing = versions.missing
 
-    // The directory now has only the new version, so drop what was kept for the earlier ones.
-    await originals.forget(changes.map(({ names }) => join(path, ...names)))
+    const skipped = new Set(this.missing.listed.map((entry) => entry.path))
+    const attributeDeps = { versions, download, table, placed: new Set(changedPaths), skipped, repairs }
+    const top = { names: [], cid: root, isPlaced: false }
+    const mayDiffer = repairs || stamp !== row.stamp || !row.bases.every((base) => root.equals(base))
+    const adjustedCount =
+      hasAttributes && (mayDiffer || changedPaths.length > 0) ? await followAttributes(attributeDeps, top) : 0
+
+    const isNewVersion = !staged.keepsEarlier && !root.equals(row.bases[0])
+    const hasChanged = isNewVersion || changedPaths.length + adjustedCount > 0
+    const updatedMs = hasChanged ? Math.floor(clock.nowMs()) : row.updatedMs
+    await this.#save({ ...row, bases: staged.keepsEarlier ? bases : [root], updatedMs, stamp })
+
+    // If the directory now has only the new version, drop what was kept for the earlier ones.
     const outdatedRootNames = [...store.pins.names(versionPrefix)].filter((name) => name !== versionPrefix + root)
-    await store.pins.release(outdatedRootNames, { kind: 'superseded', by: root })
+    if (!staged.keepsEarlier) await store.pins.release(outdatedRootNames, { kind: 'superseded', by: root })
+    if (!hasChanged) return undefined
 
     const seconds = (clock.monotonicMs() - startMs) / 1000
-    return { cid: root.toString(), path, size, seconds, sources: content.report().sources, setAside }
+    return { cid: root.toString(), path, size: staged.sizeBytes, seconds, sources: content.report().sources, setAside }
+  }
+
+  /** Makes the next comparison find again what is missing. */
+  #forgetIncomplete(): void {
+    const { listed, withheld, refused } = this.missing
+    if (listed.length < withheld + refused) this.#watched.clear()
+    for (const { path } of listed) this.#watched.forget(dirname(path))
   }
 
   get #rowPath(): string {
@@ -180,6 +254,15 @@ export class Followed {
     await writeWhole(this.#deps, this.#rowPath, [rows.encode(row)], { mode: 0o600 })
     await syncPath(this.#directory)
   }
+}
+
+/** What a `send` has left out of its snapshot. */
+function unreadableIn({ unreadable }: Shown, top: string): MissingEntries {
+  const missing = new MissingEntries()
+  for (const path of unreadable?.paths ?? []) missing.add({ path: `${top}${sep}${path}`, reason: 'unreadable' })
+
+  missing.withheld = unreadable?.count ?? 0
+  return missing
 }
 
 /** Makes `root` the last of the bases. If there would be too many, it replaces the one that was last. */

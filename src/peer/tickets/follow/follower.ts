@@ -10,6 +10,7 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { type CountingLog, loggedUnlessAborted } from '../../../base/failures.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
+import { IncompleteError } from '../../../content/files/write/missing.ts'
 import { timeOf } from '../../../core/units.ts'
 import { guestTimes } from '../limits.ts'
 import type { Followed } from './followed.ts'
@@ -33,11 +34,13 @@ export class LinkFollower implements Worker {
   /** Why the last check failed. Unlike `standing`, it stays while the next attempt runs. */
   #setback: Setback | undefined
   #tidiedAtMs = Number.NEGATIVE_INFINITY
+  #repairedAtMs: number
 
   constructor(deps: FollowerDeps, followed: Followed, path: string) {
     this.#deps = deps
     this.#followed = followed
     this.#path = path
+    this.#repairedAtMs = deps.clock.monotonicMs()
   }
 
   status(): string {
@@ -53,8 +56,13 @@ export class LinkFollower implements Worker {
       this.standing = { state: 'updating' }
     }
 
+    // Some disks do not update the times of directories, so everything is compared from time to time.
+    const nowMs = this.#deps.clock.monotonicMs()
+    const repairs = nowMs - this.#repairedAtMs >= guestTimes.tidyEveryMs
+
     try {
-      this.#noteChecked(await this.#followed.update({ signal, onProgress }))
+      this.noteChecked(await this.#followed.update({ signal, onProgress, repairs }))
+      if (repairs) this.#repairedAtMs = nowMs
       await this.#tidy(signal).catch(
         loggedUnlessAborted(this.#deps.log, 'empty the trash of a followed directory', signal),
       )
@@ -68,10 +76,23 @@ export class LinkFollower implements Worker {
     return { next: 'later', delayMs: backOffMs(this.#quietChecks, guestTimes.poll) }
   }
 
-  #noteChecked(got: Got | undefined): void {
+  /** Takes the result of an update that has not failed. */
+  noteChecked(got: Got | undefined): void {
     const { clock, log } = this.#deps
-    this.standing = { state: 'current', checked: timeOf(clock.nowMs()) }
-    this.#setback = undefined
+    const { missing, isSnapshot } = this.#followed
+    const checked = timeOf(clock.nowMs())
+
+    if (missing.listed.length === 0) {
+      this.standing = { state: isSnapshot ? 'snapshot' : 'current', checked }
+      this.#setback = undefined
+    } else {
+      const why = sentenceOf(new IncompleteError(missing))
+      const setback = this.#incompleteSetback(why)
+      if (setback.what !== this.#setback?.what) log.warn(setback.what)
+
+      this.standing = { state: 'incomplete', checked, why }
+      this.#setback = setback
+    }
     if (!got) return
 
     this.#quietChecks = 0
@@ -87,6 +108,16 @@ export class LinkFollower implements Worker {
 
     this.standing = { state, why }
     this.#setback = this.#setbackOf(error)
+  }
+
+  #incompleteSetback(why: string): Setback {
+    return {
+      subject: `follow ${this.#path}`,
+      what: `the followed directory ${this.#path} is incomplete: ${why}`,
+      mend: 'ask its owner to rename or replace these entries, or follow onto another disk; other changes still arrive',
+      summary: 'a directory that follows a ticket is incomplete',
+      cause: 'local',
+    }
   }
 
   #setbackOf(error: unknown): Setback {

@@ -19,7 +19,7 @@ import { storeNameOf } from '../guest/guest-store.ts'
 import { localNameOf, requireApartFromHome, takenName } from '../guest/target.ts'
 import { type GuestDeps, Visit } from '../guest/visit.ts'
 import type { Shown } from '../messages.ts'
-import { Followed, type FollowRow } from './followed.ts'
+import { Followed, type FollowRow, isSnapshotTicket } from './followed.ts'
 import { type FollowerDeps, LinkFollower } from './follower.ts'
 
 export class Follows implements AsyncDisposable {
@@ -42,8 +42,7 @@ export class Follows implements AsyncDisposable {
   }
 
   /**
-   * Resolves after the first update, which also brings back missing files. If that update fails, the directory is still
-   * followed.
+   * Resolves after the first update. If that fails, or throws an `IncompleteError`, the directory is still followed.
    */
   async add(ticket: string, options: GuestGetOptions): Promise<Got> {
     const { password, maxSize } = options
@@ -54,8 +53,8 @@ export class Follows implements AsyncDisposable {
     await this.#deps.home.make()
 
     const followed = this.#followedAt(path)
+    const follower = new LinkFollower(this.#deps, followed, path)
     await this.#stopWorker(path)
-    let isCurrent = false
     try {
       await followed.begin({ ...link, path, password }, options)
       const got = await followed.update({
@@ -63,10 +62,16 @@ export class Follows implements AsyncDisposable {
         signal: options.signal,
         onProgress: fetchingAndWriting(options.onProgress),
       })
-      isCurrent = true
-      return got ?? { cid: shown.root.toString(), path, size: 0, seconds: 0, sources: {} }
+
+      // The caller reports the result, unless it gets an error instead.
+      const isIncomplete = followed.missing.listed.length > 0
+      if (this.#mayStartWorkers || isIncomplete) follower.noteChecked(got)
+      followed.missing.requireNone()
+
+      const unchanged = { cid: shown.root.toString(), path, size: 0, seconds: 0, sources: {} }
+      return { ...(got ?? unchanged), ...(followed.isSnapshot && { snapshot: true }) }
     } finally {
-      this.#startWorker(path, { isCurrent })
+      this.#startWorker(path, follower)
     }
   }
 
@@ -101,12 +106,13 @@ export class Follows implements AsyncDisposable {
   }
 
   async *list(): AsyncGenerator<FollowInfo> {
-    for (const { path, bases, updatedMs } of await this.#rows()) {
+    for (const { path, ticket, bases, updatedMs } of await this.#rows()) {
       const standing = this.#running.get(path)?.follower.standing ?? { state: 'unchecked' }
       yield {
         path,
         cid: bases[0]?.toString() ?? null,
         updated: updatedMs === undefined ? null : timeOf(updatedMs),
+        ...(isSnapshotTicket(ticket) && { snapshot: true }),
         ...standing,
       }
     }
@@ -163,13 +169,10 @@ export class Follows implements AsyncDisposable {
     return rows
   }
 
-  #startWorker(path: string, { isCurrent = false } = {}): void {
+  #startWorker(path: string, follower: LinkFollower = this.followerOf(path)): void {
     if (!this.#mayStartWorkers || this.#running.has(path)) return
 
     const { clock, log } = this.#deps
-    const follower = this.followerOf(path)
-    if (isCurrent) follower.standing = { state: 'current' }
-
     const loop = new WorkerLoop({ worker: follower, clock, log })
     this.#running.set(path, { follower, loop })
     loop.start()

@@ -1,20 +1,23 @@
 // Finds the paths that a new version changes in a followed directory: one that this machine, the *follower*, keeps
-// equal to a link of another person, the *owner*. It descends only where the versions differ, so its cost depends on
-// what has changed. It writes nothing.
+// equal to a link of another person, the *owner*. It also finds what is missing on the disk. It descends only where the
+// versions differ or the disk has changed, so its cost depends on what has changed. It changes no file.
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
-import { missingBlock } from '../../../base/failures.ts'
-import { platform } from '../../../base/platform.ts'
-import { linksIn } from '../../../content/files/read/list.ts'
-import { describe, readLink } from '../../../content/files/system/disk.ts'
+import { diffEntries } from '../../../content/files/read/diff.ts'
+import { describe, readFolder, readLink } from '../../../content/files/system/disk.ts'
 import type { Link } from '../../../content/files/unixfs/dag-pb.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
-import { hasContent } from '../../../content/files/write/already-there.ts'
-import { foldedName, requireEntryName } from '../../../content/files/write/names.ts'
+import { hasContent, type NameKey } from '../../../content/files/write/already-there.ts'
+import type { MissingEntries, MissingReason } from '../../../content/files/write/missing.ts'
+import type { NameChecks } from '../../../content/files/write/name-checks.ts'
+import { foldedName, requireSingleName } from '../../../content/files/write/names.ts'
 import { followDirectory } from '../../../content/files/write/temporary.ts'
+import { isUnreadable } from '../../../content/store/errors.ts'
 import { codecs } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
+import type { MoveSource } from './moves.ts'
+import type { WatchedDirectories } from './watched.ts'
 
 export interface Change {
   names: readonly string[]
@@ -22,6 +25,12 @@ export interface Change {
   before: readonly CID[]
   /** Undefined if the owner has deleted it. */
   after: Link | undefined
+  /** It only brings back an unchanged entry that is missing on the disk. */
+  isRestoration?: boolean
+  /** The file to move here, instead of downloading it. */
+  source?: MoveSource
+  /** The directory is created empty. Its entries have changes of their own, which follow. */
+  isBareDirectory?: boolean
 }
 
 /** What planning and applying an update need: the followed directory, and readers for its versions. */
@@ -34,8 +43,12 @@ export interface Versions {
   content: BlockReader
   /** The paths of files that the follower had before the owner. Planning adds those that it finds. */
   originals: { has(path: string): boolean; add(path: string): void }
-  /** Also looks at unchanged paths, and brings back those that are missing. */
-  repairs: boolean
+  /** Planning visits the directories that this lacks, and adds them. */
+  watched: WatchedDirectories
+  nameChecks: NameChecks
+  nameKeyOf: NameKey
+  /** Collects what cannot be written. */
+  missing: MissingEntries
   signal: AbortSignal
 }
 
@@ -52,51 +65,71 @@ export async function* changesBelow(
   earlierDirectories: readonly (CID | undefined)[],
   newDirectory: CID | undefined,
 ): AsyncGenerator<Change> {
-  const { top, stored, content, signal } = versions
+  const { top, content, watched, nameKeyOf, missing, signal } = versions
+  const directory = join(top, ...above)
+  await watched.add(directory)
+  const onDisk = new Map((await readFolder(directory)).entries.map((entry) => [entry.name, entry]))
+
   const newEntries = await entriesOf(content, newDirectory, signal)
-  // Without the nodes of an earlier version, its files count as the follower's own, and so are kept.
-  const earlierEntries = await Promise.all(
-    earlierDirectories.map((cid) => entriesOf(stored, cid, signal).catch(missingBlock)),
-  )
+  const differences = await Promise.all(earlierDirectories.map((cid) => differenceOf(versions, cid, newDirectory)))
+  const changedNames = new Set(differences.flatMap((difference) => [...difference.keys()]))
+  const allNames = [...changedNames.difference(newEntries), ...newEntries.keys()]
 
-  const deletedNames = deletedNamesOf(earlierEntries, newEntries)
-  const foldedDeleted = new Set(deletedNames.map(foldedName))
-  const newNames = newEntries?.keys() ?? []
+  // Of the names that are one on this disk, the one that the disk has is its *holder*, or else the first.
+  const holders = new Map(allNames.toReversed().map((name) => [nameKeyOf(name), name]))
+  for (const name of allNames.filter((name) => onDisk.has(name))) holders.set(nameKeyOf(name), name)
 
-  for (const name of [...deletedNames, ...newNames]) {
+  for (const name of allNames) {
     signal.throwIfAborted()
-    const after = newEntries?.get(name)
-    const earlierCids = earlierEntries.map((entries) => entries?.get(name)?.cid)
-    const isUnchanged = earlierCids.every((cid) => cid?.equals(after?.cid))
-    if (isUnchanged && !versions.repairs) continue
-
-    requireEntryName(name, platform.name)
-    if (above.length === 0 && (await isReserved(top, name))) continue
-
-    // If the owner renames `a.txt` to `A.txt`, a disk that ignores case shows the old file under the new name too,
-    // until the deletion has been applied. So do not look at the disk, and treat the name as new.
     const names = [...above, name]
-    const isAdded = after !== undefined && earlierCids.includes(undefined)
-    const isRespelled = isAdded && foldedDeleted.has(foldedName(name))
+    const path = join(directory, name)
+    const after = newEntries.get(name)
+    const isUnchanged = !changedNames.has(name)
+    const found = onDisk.get(name)
+    if (isUnchanged && found?.isDirectory() && watched.has(path)) continue
+    if (isUnchanged && found?.isFile() && after?.cid.code === codecs.raw) continue
+
+    // If the owner renames `a.txt` to `A.txt`, the disk may show the old file under the new name too, until the deletion
+    // has been applied. So the new name takes over without a look at the disk.
+    const holder = holders.get(nameKeyOf(name))!
+    const isRespelled = after !== undefined && !newEntries.has(holder)
+    if (isRespelled) holders.set(nameKeyOf(name), name)
+
+    const isTwin = holder !== name && !isRespelled
+    const reason = isTwin ? 'twin' : await refusalOf(versions, name)
+    if (reason && after) missing.add({ path, reason })
+    if (reason || (above.length === 0 && (await isReserved(top, name)))) continue
+
+    const earlierCids = differences.map((difference) => (difference.has(name) ? difference.get(name) : after?.cid))
     if (isRespelled) yield { names, before: [], after }
     else yield* changesAt(versions, { names, earlierCids, after, isUnchanged })
   }
 }
 
-/** A directory's entries by name. Undefined if there is no such directory. */
-type Entries = Map<string, Link> | undefined
+/** Why the disk refuses a name, if it does. Throws if it is not the name of one entry. */
+export async function refusalOf({ top, nameChecks }: Versions, name: string): Promise<MissingReason | undefined> {
+  requireSingleName(name)
+  return nameChecks.mayRefuse(name) ? await nameChecks.refusalOf(join(top, followDirectory), name) : undefined
+}
 
-/** The names that some earlier version has, and the new one does not. */
-function deletedNamesOf(earlierEntries: readonly Entries[], newEntries: Entries): string[] {
-  const deletedNames = new Set<string>()
+/** The names that differ between two versions of a directory, each with its CID in the earlier one. */
+async function differenceOf(
+  versions: Versions,
+  earlier: CID | undefined,
+  later: CID | undefined,
+): Promise<Map<string, CID | undefined>> {
+  const { stored, content, signal } = versions
+  if (earlier?.equals(later)) return new Map()
 
-  for (const entries of earlierEntries) {
-    for (const name of entries?.keys() ?? []) {
-      if (!newEntries?.has(name)) deletedNames.add(name)
-    }
+  try {
+    const oldTree = earlier && { reader: stored, root: earlier }
+    const pairs = await Array.fromAsync(diffEntries(oldTree, later && { reader: content, root: later }, { signal }))
+    return new Map(pairs.map(([before, after]) => [(before ?? after)!.name, before?.cid]))
+  } catch (error) {
+    // Without the nodes of an earlier version, its files count as the follower's own, and so are kept.
+    if (!earlier || !isUnreadable(error)) throw error
+    return await differenceOf(versions, undefined, later)
   }
-
-  return [...deletedNames]
 }
 
 interface PathVersions extends Pick<Change, 'names' | 'after'> {
@@ -124,8 +157,12 @@ async function* changesAt(
     if (after && (await isDirectory(content, after.cid, signal))) return
   }
 
-  // A repair only brings back unchanged paths that are missing, and this one exists.
-  if (stats && isUnchanged) return
+  // An unchanged file only needs to exist, since the follower may have edited it.
+  if (isUnchanged) {
+    const isThere = stats && !stats.isDirectory() && !(await isDirectory(content, after!.cid, signal))
+    if (!isThere) yield { names, before: [], after, isRestoration: !stats }
+    return
+  }
 
   const hasNewContent = after && (await isOnDisk(content, after.cid, path, signal))
   if (!hasNewContent) {
@@ -142,7 +179,7 @@ async function* changesAt(
  * Whether the name leads to potluck's own directory at the top. Some disks have other names for a directory, such as
  * the short names of FAT, so the inodes are compared too.
  */
-async function isReserved(top: string, name: string): Promise<boolean> {
+export async function isReserved(top: string, name: string): Promise<boolean> {
   if (foldedName(name) === followDirectory) return true
 
   const stats = await describe(join(top, name))
@@ -172,10 +209,12 @@ async function isDirectory(reader: BlockReader, cid: CID, signal: AbortSignal): 
   return type === 'directory' || type === 'shard'
 }
 
-async function entriesOf(reader: BlockReader, cid: CID | undefined, signal: AbortSignal): Promise<Entries> {
-  if (!cid || !(await isDirectory(reader, cid, signal))) return undefined
-
-  const block = await reader.get(cid, { signal })
-  const links = await Array.fromAsync(linksIn(reader, block, { signal }))
-  return new Map(links.map((link) => [link.name, link]))
+/** A directory's entries by name. Empty if it is no directory. */
+export async function entriesOf(
+  reader: BlockReader,
+  root: CID | undefined,
+  signal: AbortSignal,
+): Promise<Map<string, Link>> {
+  const pairs = await Array.fromAsync(diffEntries(undefined, root && { reader, root }, { signal }))
+  return new Map(pairs.map(([, link]) => [link!.name, link!]))
 }

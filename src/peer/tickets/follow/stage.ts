@@ -1,12 +1,12 @@
 // *Stages* an update of a followed directory: downloads all that it adds into one separate directory, before anything
-// else changes. The files that it will replace or delete supply their blocks, so a rename or an append transfers only
+// else changes. The files that it will replace or delete supply their blocks, so a copy or an append transfers only
 // what is new.
 //
 // A `Change` has a path (`names`), the owner's new entry there (`after`, undefined for a deletion), and the CIDs that
 // the path had in earlier updates (`before`). `Versions.top` is the followed directory on this disk.
-import { join } from 'node:path'
+import { join, relative, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
-import { missingBlock } from '../../../base/failures.ts'
+import { missingBlock, useFallback } from '../../../base/failures.ts'
 import type { Random } from '../../../base/random.ts'
 import { leavesOf } from '../../../content/files/read/read.ts'
 import { type Attributes, describe } from '../../../content/files/system/disk.ts'
@@ -14,6 +14,7 @@ import { putDirectory } from '../../../content/files/unixfs/change-directory.ts'
 import { packed } from '../../../content/files/unixfs/dag-pb.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { linksBesidesPieces } from '../../../content/files/write/leaf-groups.ts'
+import { IncompleteError } from '../../../content/files/write/missing.ts'
 import { followDirectory } from '../../../content/files/write/temporary.ts'
 import { type WriteOptions, writeTo } from '../../../content/files/write/write.ts'
 import { codecs, sha256Text } from '../../../core/block.ts'
@@ -36,14 +37,57 @@ export const stagingOf = (top: string): string => join(top, followDirectory, 'in
 export const stagedNameOf = ({ names, after }: Change): string =>
   sha256Text(`${after?.cid} ${names.join('/')}`, 'hex').slice(0, 32)
 
+interface Staged {
+  sizeBytes: number
+  /** The changes that can be applied now. One whose entry cannot be written only removes what the owner had before. */
+  ready: readonly Change[]
+  /** True if a file stays in its earlier version, because the owner has withheld the new one. */
+  keepsEarlier: boolean
+}
+
+/** Adds what it cannot write to `versions.missing`. */
+export async function stageChanges(deps: StageDeps, versions: Versions, changes: readonly Change[]): Promise<Staged> {
+  const { top, missing } = versions
+  const downloads = changes.filter(({ after, source, isBareDirectory }) => after && !source && !isBareDirectory)
+  const changesByStagedName = new Map(downloads.map((change) => [stagedNameOf(change), change]))
+  if (downloads.length === 0) return { sizeBytes: 0, ready: changes, keepsEarlier: false }
+
+  const outcome = await writeStaged(deps, versions, changes, changesByStagedName).catch((error: unknown) => {
+    if (error instanceof IncompleteError) return error.missing
+    throw error
+  })
+  if (typeof outcome === 'number') return { sizeBytes: outcome, ready: changes, keepsEarlier: false }
+
+  const refused = new Set<Change>()
+  for (const { path, reason } of outcome.listed) {
+    const [stagedName = '', ...below] = relative(stagingOf(top), path).split(sep)
+    const change = changesByStagedName.get(stagedName)!
+    missing.add({ path: join(top, ...change.names, ...below), reason })
+    if (reason !== 'withheld') refused.add(change)
+  }
+
+  const absent = new Set<Change>()
+  for (const [name, change] of changesByStagedName) {
+    if (!(await describe(join(stagingOf(top), name)))) absent.add(change)
+  }
+
+  const replacements = [...absent].filter(({ before }) => before.length > 0)
+  const removals = replacements.filter((change) => refused.has(change))
+  const ready = [
+    ...changes.filter((change) => !absent.has(change)),
+    ...removals.map((change) => ({ ...change, after: undefined })),
+  ]
+  return { sizeBytes: 0, ready, keepsEarlier: removals.length < replacements.length }
+}
+
 /** Returns the size of what it has staged. */
-export async function stageChanges(deps: StageDeps, versions: Versions, changes: readonly Change[]): Promise<number> {
-  const { store, pieces, download, random, onProgress } = deps
+async function writeStaged(
+  { store, pieces, download, random, onProgress }: StageDeps,
+  versions: Versions,
+  changes: readonly Change[],
+  changesByStagedName: ReadonlyMap<string, Change>,
+): Promise<number> {
   const { content, signal } = download
-  const changesByStagedName = new Map(
-    changes.filter(({ after }) => after).map((change) => [stagedNameOf(change), change]),
-  )
-  if (changesByStagedName.size === 0) return 0
 
   // Build a DAG directory with one entry for each change, so that all of them can be downloaded as one tree.
   using lease = store.lease('staging')
@@ -103,7 +147,7 @@ async function stagedAttributes(
 async function* earlierFiles(versions: Versions, changes: readonly Change[]): AsyncGenerator<ReferencedFile> {
   for (const { names, before } of changes) {
     const path = join(versions.top, ...names)
-    const stats = await describe(path)
+    const stats = before.length > 0 ? await describe(path).catch(useFallback) : undefined
     if (!stats?.isFile()) continue
 
     for (const cid of before) {

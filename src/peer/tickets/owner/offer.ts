@@ -5,8 +5,8 @@ import type { CID } from 'multiformats/cid'
 import type { Paths } from '../../../api/contents.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
-import type { Attributes } from '../../../content/files/system/disk.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
+import type { StampedAttributes } from '../../../folders/map/attributes.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { ServedStore } from '../../../network/exchange/loans.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -18,7 +18,7 @@ import type { Operations } from '../../operations/in-flight.ts'
 import type { Reading } from '../../operations/reading.ts'
 import type { Deliveries } from './deliveries.ts'
 
-export type AttributesAt = (names: readonly string[]) => Promise<Attributes>
+export type AttributesAt = (names: readonly string[]) => Promise<StampedAttributes>
 
 export interface Offer extends Pick<Link, 'secret' | 'password' | 'name' | 'isFolder'> {
   /** True if the content comes from a source that has attributes, such as a folder. */

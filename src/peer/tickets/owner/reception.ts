@@ -135,8 +135,9 @@ export class Reception {
 
       using version = this.#versions.visit(secret, root, { isCurrent: root.equals(current) })
       await offer.withBlocks(root, { signal }, async (reader, store) => {
+        const stamp = request.root ? undefined : await stampOf(offer, signal)
         hasAcceptedRequest = true
-        await dialog.say(guestAnswers, shownOf(offer, root))
+        await dialog.say(guestAnswers, { ...shownOf(offer, root), stamp })
 
         if (request.wants === 'blocks') await this.#serveBlocks(visit, version.blocks, { reader, store })
         else await offer.withAttributes({ signal }, (attributesAt) => serveAttributes(visit, attributesAt))
@@ -186,7 +187,7 @@ function refuse(dialog: Dialog, refusal: GuestRefusal): Promise<void> {
   return dialog.say(guestAnswers, { kind: 'refused', refusal })
 }
 
-function shownOf({ name, isFolder, hasAttributes, deliveries, unreadable }: Offer, root: CID): Shown {
+function shownOf({ name, isFolder, hasAttributes, deliveries, unreadable }: Offer, root: CID): Omit<Shown, 'stamp'> {
   const named = unreadable && { ...unreadable, paths: unreadable.paths.slice(0, guestLimits.unreadableNamedMax) }
   return {
     kind: 'shown',
@@ -197,6 +198,17 @@ function shownOf({ name, isFolder, hasAttributes, deliveries, unreadable }: Offe
     takesReports: deliveries !== undefined,
     unreadable: named,
   }
+}
+
+/** It tells a follower whether any mode or time has changed. */
+async function stampOf(offer: Offer, signal: AbortSignal): Promise<string | undefined> {
+  let stamp: string | undefined
+  if (offer.hasAttributes)
+    await offer.withAttributes({ signal }, async (attributesAt) => {
+      stamp = (await attributesAt([])).stamp
+    })
+
+  return stamp
 }
 
 async function serveAttributes({ dialog, offer, request }: Admitted, attributesAt: AttributesAt): Promise<void> {
@@ -214,8 +226,8 @@ async function serveAttributes({ dialog, offer, request }: Admitted, attributesA
     const answers = []
     for (const path of paths) {
       const names = path === '' ? [] : path.split('/')
-      const { mode, mtimeMs } = await attributesAt(names)
-      answers.push({ mode, mtimeMs: mtimeMs === undefined ? undefined : Math.floor(mtimeMs) })
+      const { mode, mtimeMs, stamp } = await attributesAt(names)
+      answers.push({ mode, mtimeMs: mtimeMs === undefined ? undefined : Math.floor(mtimeMs), stamp })
     }
 
     await dialog.say(attributeLists, answers)

@@ -127,6 +127,7 @@ function infoOf(
     name,
     type: isFolder ? 'directory' : 'file',
     follows: false,
+    snapshot: true,
     sending: true,
     ticket,
     ticketNote: note,
