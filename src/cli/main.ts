@@ -6,6 +6,7 @@ import * as commands from '../advice/commands.ts'
 import { stayAwake } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
+import { silentLog } from '../base/log.ts'
 import { hasTicket } from '../core/input/pasted-message.ts'
 import { describeError, exitCodes } from '../peer/home/errors.ts'
 import { version } from '../peer/home/version.ts'
@@ -47,6 +48,7 @@ import { registerWait } from './commands/wait.ts'
 import { Interrupted } from './context.ts'
 import { currentContext, exitHelp, type Register } from './define.ts'
 import { whenLoaded } from './loaded.ts'
+import { logNativeMessages } from './native-messages.ts'
 import { escapeControls } from './output.ts'
 
 /** Builds the root command with all its subcommands. */
@@ -144,6 +146,8 @@ export async function main(keepCompiled = () => {}): Promise<void> {
   whenLoaded(keepCompiled)
   // Keep working if the reader of stderr has closed the pipe.
   process.stderr.on('error', () => {})
+  // A command reports a failed commit in its own words. `start` replaces this log with the peer's.
+  logNativeMessages(silentLog, { takesLines: false })
 
   // Keep the event loop alive. Otherwise the process would exit while it only waits, as for a locked home directory.
   const mayEnd = stayAwake()

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -104,6 +104,28 @@ test('a root can be released by using the reserved space', async () => {
   assert.equal(kept.size, 0)
   await rm(home.path, { recursive: true })
 })
+
+test("a command on a full disk prints its own error, and not the database library's", options, (t) =>
+  withSmallDisk(t, '48m', async (disk) => {
+    await using program = await Program.open()
+    const home = join(disk, 'home')
+    await (await program.start(home)).end('SIGTERM')
+    const peer = await program.start('owner')
+    await writeFile(program.path('large'), randomBytes(3 << 20))
+    const { lines } = await peer.run('link', program.path('large'), '--ticket')
+
+    // The library prints only if the room ends exactly between two of its writes.
+    await fill(join(disk, 'other'))
+    const { size } = await stat(join(disk, 'other'))
+    for (const freeKiB of [40, 44, 48]) {
+      await rm(join(home, 'received'), { recursive: true, force: true })
+      await truncate(join(disk, 'other'), size - (freeKiB << 10))
+
+      const get = ['get', String(lines[0]!.ticket), '-o', program.path(`got-${freeKiB}`)]
+      assert.match((await program.run(home, get, new Uint8Array())).stderr, /^\{"error".*full/)
+    }
+  }),
+)
 
 test('every line of a JSON log is JSON, also while commits fail', options, (t) =>
   withSmallDisk(t, '48m', async (disk) => {
