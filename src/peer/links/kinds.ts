@@ -1,4 +1,5 @@
-// Finds out who could open each kind of link, without making one.
+// Finds out who could open each kind of link, so that the page can offer those that work. It probes the gateway and the
+// hubs as the making of a link does, but stores nothing and gives nobody access.
 import type { LinkInfo, LinkKinds } from '../../api/links.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'

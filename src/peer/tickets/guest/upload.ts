@@ -52,7 +52,7 @@ export async function uploadFiles(
   const files = await gatherFiles({ home: deps.home, random: deps.random, outgoingAt, scope }, source, options)
 
   const journal = await openUploadJournal(deps, visit.ticket.secret)
-  return await new Upload(deps, { visit, journal, files }, options).run()
+  return await new GuestUpload(deps, { visit, journal, files }, options).run()
 }
 
 interface UploadParts {
@@ -61,7 +61,7 @@ interface UploadParts {
   files: SentFiles
 }
 
-class Upload {
+class GuestUpload {
   readonly #deps: GuestDeps
   readonly #parts: UploadParts
   readonly #options: UploadOptions
