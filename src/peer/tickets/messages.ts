@@ -63,6 +63,12 @@ export type GuestRefusal = TypeOf<typeof refusal>
 /** A directory's stamp changes with any mode or time below it. Only a shared folder has one, and not before 0.7.0. */
 const stamp = maybe(text('stamp', 16))
 
+export const toldAddresses = list(
+  'list of addresses',
+  text('address', guestLimits.toldAddressCharactersMax),
+  guestLimits.toldAddressesMax,
+)
+
 const answer = rows('answer', 'kind', {
   refused: { refusal },
   shown: {
@@ -85,6 +91,8 @@ const answer = rows('answer', 'kind', {
     ),
     /** Of the root, in the first answer of a visit. */
     stamp,
+    /** Where a lasting link can be reached now, for later visits. */
+    addresses: maybe(toldAddresses),
   },
   /** An owner before 0.7.0 does not keep paths: it reads only the name and size of a header. */
   ready: { keepsPaths: flag },

@@ -30,7 +30,14 @@ import { type GuestGetOptions, getByTicket } from './guest/get.ts'
 import { streamByTicket } from './guest/stream.ts'
 import { uploadFiles } from './guest/upload.ts'
 import type { GuestDeps } from './guest/visit.ts'
-import { findReach, type IssueDeps, type Issued, issueTicket, type TicketTerms } from './owner/issue.ts'
+import {
+  addressesForGuests,
+  findReach,
+  type IssueDeps,
+  type Issued,
+  issueTicket,
+  type TicketTerms,
+} from './owner/issue.ts'
 import { linkOffer } from './owner/offer.ts'
 import { Reception } from './owner/reception.ts'
 import { issueOnOwnHost } from './owner/send-host.ts'
@@ -218,6 +225,7 @@ export class Tickets {
     this.#reception ??= new Reception({
       find: findOffer,
       passwords: links.passwords,
+      addresses: () => addressesForGuests(this.#issueDeps(online)),
       // All guests together get the upload share of one stream, so that they cannot crowd out members.
       throttles: { ...throttles, upload: new ThrottleShare({ clock }, throttles.upload) },
       clock,

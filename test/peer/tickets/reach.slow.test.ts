@@ -1,13 +1,15 @@
 // Tickets outlive their owner's address, and `send` uses the rendezvous only with consent.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { chooseRendezvous } from '../../../src/cli/commands/send-rendezvous.ts'
 import { isRendezvous } from '../../../src/core/rendezvous.ts'
 import { decodeGuestTicket } from '../../../src/network/p2p/door/ticket.ts'
 import { writeSettings } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
+import { Follows } from '../../../src/peer/tickets/follow/follows.ts'
+import { guestDepsOf } from '../../../src/peer/tickets/guest/visit.ts'
 import { sendAlone } from '../../../src/peer/tickets/standalone.ts'
 import { clusterOf, eventually } from '../../twins/cluster.ts'
 import { startNodes } from '../../twins/rendezvous-nodes.ts'
@@ -73,4 +75,64 @@ test('on a terminal, a send that reads a pipe asks, and keeps the answer', { ski
   terminal.stdin.write('n\n')
   await eventually('it sends', () => screen.includes('the ticket works only on this machine'))
   assert.equal(readFileSync(owner.at('asked/potluck/send-rendezvous'), 'utf8'), 'off\n')
+})
+
+test('a follower learns new ways to its owner, and the list has a ticket that works now', async () => {
+  owner.writeAll('album/trip', { one: '1' })
+  await owner.peer.folders.share(owner.at('album'))
+  await owner.peer.wait({ folder: 'album' })
+  const { ticket, opens } = await owner.peer.links.create('album/trip', { ticket: true })
+  assert.equal(opens, 'machine')
+
+  const follows = new Follows(await guestDepsOf(new Home(owner.at('follower-home'))))
+  const { path } = await follows.add(ticket, { output: owner.at('followed') })
+  const check = async () => {
+    const follower = follows.followerOf(path)
+    await follower.step(signal)
+    return follower.standing.state === 'current'
+  }
+
+  await owner.peer.config('rendezvous', dht.setting)
+  assert.ok(await check())
+
+  await owner.stop()
+  owner.writeAll('album/trip', { two: '2' })
+  owner.settings = { listen: ['/ip4/127.0.0.2/tcp/0'], rendezvous: dht.setting }
+  await owner.start()
+  await owner.peer.wait({ folder: 'album' })
+  await assert.rejects(fetchTo(owner.at('dead'), ticket), { code: 'LINK_UNAVAILABLE' })
+  await eventually('the follower finds the owner', check)
+  assert.equal(String(owner.read('followed/two')), '2')
+
+  renameSync(owner.at('album/trip'), owner.at('album/italy'))
+  await owner.peer.wait({ folder: 'album' })
+  const [listed] = await Array.fromAsync(owner.peer.links.list())
+  assert.equal(listed.opens, 'everybody')
+  const direct = decodeGuestTicket(listed.ticket).addresses.filter((address) => !isRendezvous(address))
+  const continued = await follows.add(altered(listed.ticket, { addresses: direct }), { output: path })
+  assert.equal(continued.size, 0)
+
+  await owner.peer.links.remove(listed.ticket)
+  assert.deepEqual(await Array.fromAsync(owner.peer.links.list()), [])
+})
+
+test('a follower reaches its moved owner through a member that joined after the ticket was made', async () => {
+  const nas = await machines.start('nas')
+  nas.writeAll('films', { one: '1' })
+  await nas.peer.folders.share(nas.at('films'))
+  await nas.peer.wait({ folder: 'films' })
+  const { ticket } = await nas.peer.links.create('films', { ticket: true })
+  await machines.invite(nas, 'desk')
+
+  const follows = new Follows(await guestDepsOf(new Home(nas.at('follower-home'))))
+  const { path } = await follows.add(ticket, { output: nas.at('followed') })
+  await nas.stop()
+  nas.writeAll('films', { two: '2' })
+  nas.settings = { listen: ['/ip4/127.0.0.3/tcp/0'] }
+  await nas.start()
+
+  await eventually('the change arrives', async () => {
+    await follows.followerOf(path).step(signal)
+    return nas.readAll('followed').two === '2'
+  })
 })

@@ -3,17 +3,19 @@
 // index, and so returns from the folder.
 
 import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { isRounded } from '../../../content/files/system/file-id.ts'
+import type { SharedLookup } from '../../types.ts'
 import { type Inspected, isInaccessible } from '../fs/inspected.ts'
 import { pathIn, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
-import { type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import { inodeKey, isSameObject } from '../moves/local/renames.ts'
 import type { DiskParts } from '../parts.ts'
-import type { Walk } from './baseline-walk.ts'
 import { isIncluded } from './displacer.ts'
 
+type Walk = Abortable & { shared: SharedLookup; closed: FileIndex }
 type Hash = (path: string, diskStat: FileStat) => Promise<CID | undefined>
 
 export class ClosedRenames {

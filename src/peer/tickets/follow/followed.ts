@@ -21,6 +21,7 @@ import { Reporter } from '../guest/reporter.ts'
 import { type GuestDeps, Visit } from '../guest/visit.ts'
 import { guestLimits } from '../limits.ts'
 import type { Shown } from '../messages.ts'
+import { lookAgain } from './addresses.ts'
 import { applyChanges, emptyTrash } from './apply.ts'
 import { followAttributes, forgetAttributes } from './attributes.ts'
 import { withMoves } from './moves.ts'
@@ -111,7 +112,7 @@ export class Followed {
 
     // Connect to the link's owner. `shown.root` is the version that the link has now.
     using visit = new Visit(this.#deps, ticket, password)
-    const { dialog, shown } = await visit.look(options)
+    const { dialog, shown } = await lookAgain(this.#deps, this.#directory, visit, options)
     this.isSnapshot = isSnapshotTicket(ticket)
     if (options.repairs) this.#watched.clear()
     await this.#watched.check()

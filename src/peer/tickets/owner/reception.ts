@@ -39,6 +39,8 @@ import { type ShownBlocks, ShownVersions } from './shown-blocks.ts'
 interface ReceptionDeps {
   find: (secret: string) => Offer | undefined
   passwords: Pick<PasswordGate, 'enter'>
+  /** Where the guests of lasting links can reach this peer now. */
+  addresses?: () => string[]
   throttles: Throttles
   clock: Clock
 }
@@ -137,7 +139,9 @@ export class Reception {
       await offer.withBlocks(root, { signal }, async (reader, store) => {
         const stamp = request.root ? undefined : await stampOf(offer, signal)
         hasAcceptedRequest = true
-        await dialog.say(guestAnswers, { ...shownOf(offer, root), stamp })
+        const isLasting = offer.deliveries === undefined
+        const addresses = isLasting ? this.#deps.addresses?.() : undefined
+        await dialog.say(guestAnswers, { ...shownOf(offer, root), stamp, addresses })
 
         if (request.wants === 'blocks') await this.#serveBlocks(visit, version.blocks, { reader, store })
         else await offer.withAttributes({ signal }, (attributesAt) => serveAttributes(visit, attributesAt))
@@ -187,7 +191,10 @@ function refuse(dialog: Dialog, refusal: GuestRefusal): Promise<void> {
   return dialog.say(guestAnswers, { kind: 'refused', refusal })
 }
 
-function shownOf({ name, isFolder, hasAttributes, deliveries, unreadable }: Offer, root: CID): Omit<Shown, 'stamp'> {
+function shownOf(
+  { name, isFolder, hasAttributes, deliveries, unreadable }: Offer,
+  root: CID,
+): Omit<Shown, 'stamp' | 'addresses'> {
   const named = unreadable && { ...unreadable, paths: unreadable.paths.slice(0, guestLimits.unreadableNamedMax) }
   return {
     kind: 'shown',
