@@ -17,13 +17,7 @@ import { linksBesidesPieces } from '../../../content/files/write/leaf-groups.ts'
 import type { MissingEntry } from '../../../content/files/write/missing.ts'
 import { followDirectory } from '../../../content/files/write/temporary.ts'
 import { codecs, sha256Text } from '../../../core/block.ts'
-import { type Change, entriesOf, isOnDisk, refusalOf, type Versions } from './plan.ts'
-
-/** A file with the content that a change needs. `mark` is its fingerprint from before that was verified. */
-export interface MoveSource {
-  path: string
-  mark: string
-}
+import { type Change, entriesOf, isOnDisk, type MoveSource, refusalOf, type Versions } from './plan.ts'
 
 /** Files are parked in directories of this size, since large ones are slow on FAT. */
 const filesPerBatch = 1_000

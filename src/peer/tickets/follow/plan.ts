@@ -16,7 +16,6 @@ import { followDirectory } from '../../../content/files/write/temporary.ts'
 import { isUnreadable } from '../../../content/store/errors.ts'
 import { codecs } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
-import type { MoveSource } from './moves.ts'
 import type { WatchedDirectories } from './watched.ts'
 
 export interface Change {
@@ -31,6 +30,12 @@ export interface Change {
   source?: MoveSource
   /** The directory is created empty. Its entries have changes of their own, which follow. */
   isBareDirectory?: boolean
+}
+
+/** A file with the content that a change needs. `mark` is its fingerprint from before that was verified. */
+export interface MoveSource {
+  path: string
+  mark: string
 }
 
 /** What planning and applying an update need: the followed directory, and readers for its versions. */
