@@ -25,6 +25,7 @@ export const neutral = {
     'dryRun',
     'ifCid',
     'ifCids',
+    'notFlat',
     'once',
     'reports',
   ],
