@@ -23,6 +23,7 @@ const localOperations = [
 
 /** The options of offered operations that stay local, each with a valid value. */
 const localOptions = {
+  cat: { password: 'secret' },
   add: { reference: true, hidden: true, ignore: 'a', preserveMode: true, preserveMtime: true },
   'dir/put': { hidden: true, ignore: 'a', preserveMode: true, preserveMtime: true },
   stat: { offline: true },

@@ -28,6 +28,7 @@ export const neutral = {
     'notFlat',
     'once',
     'reports',
+    'rendezvous',
   ],
   flags: [
     '--expires',
