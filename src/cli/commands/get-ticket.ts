@@ -118,14 +118,15 @@ async function follow(context: Context, deps: GuestDeps, ticket: string, options
       if (isIncomplete) output.say(`the peer goes on following; '${commands.followLs()}' shows what is missing`)
       throw error
     })
-    await reportGot(output, got)
+    await reportGot(output, got, { isFromSender: true })
 
     const promise = isSnapshot ? 'the peer only restores missing files' : 'the peer keeps it current'
     return output.say(`${promise}; '${commands.followRm(path)}' ends that`)
   }
 
   try {
-    await reportGot(output, await follows.add(ticket, { ...options, output: path }))
+    const got = await follows.add(ticket, { ...options, output: path })
+    await reportGot(output, got, { isFromSender: true })
   } catch (error) {
     // The missing entries have been named, and later changes can still arrive.
     if (isSnapshot || !(error instanceof IncompleteError)) throw error

@@ -156,6 +156,6 @@ async function reportSent(output: Output, sent: Sent, { once }: { once: boolean 
 
   output.say(sent.note)
   output.say(
-    `sending ${counted(sent.files, 'file')}, ${formatSize(sent.size)}, until ${once ? 'it is delivered' : 'interrupted'}; the other person runs '${commands.get('TICKET')}'`,
+    `sending a snapshot of ${counted(sent.files, 'file')}, ${formatSize(sent.size)}, until ${once ? 'it is delivered' : 'interrupted'}; the other person runs '${commands.get('TICKET')}'`,
   )
 }
