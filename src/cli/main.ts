@@ -146,6 +146,10 @@ export async function main(keepCompiled = () => {}): Promise<void> {
   whenLoaded(keepCompiled)
   // Keep working if the reader of stderr has closed the pipe.
   process.stderr.on('error', () => {})
+  // The write that failed reports why. Without a listener, the process would crash first.
+  process.stdout.on('error', () => {
+    process.exitCode ||= exitCodes.failed
+  })
   // A command reports a failed commit in its own words. `start` replaces this log with the peer's.
   logNativeMessages(silentLog, { takesLines: false })
 

@@ -7,6 +7,7 @@ import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
 import type { Log } from '../base/log.ts'
+import { diskError } from '../content/files/errors.ts'
 import type { Progress } from '../core/progress.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import { withNames } from './machine-names.ts'
@@ -210,7 +211,7 @@ function writeOut(data: string | Uint8Array): Promise<void> {
     process.stdout.write(data, (error) => {
       if (!error) resolve()
       else if (codeOf(error) === 'EPIPE') exitProcess(0)
-      else reject(error)
+      else reject(diskError(error, 'write', 'stdout'))
     })
   })
 }

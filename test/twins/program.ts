@@ -133,10 +133,10 @@ export class Program implements AsyncDisposable {
     return [maker, ...(await Promise.all(others))]
   }
 
-  spawn(args: string[]): ChildProcess {
+  spawn(args: string[], { stdout = 'pipe' }: { stdout?: 'pipe' | number } = {}): ChildProcess {
     // Without these flags the launcher would start Node.js a second time.
     const flags = args.includes('start') ? heapFlags : []
-    const child = spawn(process.execPath, [...flags, this.#launch, ...args], { stdio: ['pipe', 'pipe', 'pipe'] })
+    const child = spawn(process.execPath, [...flags, this.#launch, ...args], { stdio: ['pipe', stdout, 'pipe'] })
     this.#children.add(child)
     child.on('exit', () => this.#children.delete(child))
     return child
