@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
@@ -86,6 +87,27 @@ test('a command follows without a peer, until `follow rm`', async () => {
   )
   await program.run(home, ['follow', 'rm', path])
   assert.deepEqual(await following.exit, [0, null])
+})
+
+test('a guest hears that the only file has changed, although the sender then exits', async () => {
+  const path = program.path('draft')
+  writeFileSync(path, Buffer.alloc(3 << 20, 1))
+  await using sent = await begin(noHome, 'send', path, ...loopback)
+  writeFileSync(path, Buffer.alloc(3 << 20, 2))
+
+  const { code, stderr } = await program.run(noHome, ['get', sent.ticket, '-o', program.path('draft-copy')])
+  assert.match(stderr, /the file has changed at the sender/)
+  assert.deepEqual([code, await sent.exit], [3, [3, null]])
+})
+
+test('a full stdout is reported in a sentence', { skip: !existsSync('/dev/full') }, async () => {
+  await using sent = await begin(noHome, 'send', `${source}/.note`, ...loopback)
+  await using full = await open('/dev/full', 'w')
+  const child = program.spawn(['--home', noHome, 'get', sent.ticket, '-o', '-'], { stdout: full.fd })
+
+  const [said, [code]] = await Promise.all([text(child.stderr), once(child, 'exit')])
+  assert.match(said, /^[^\n]*cannot write 'stdout': the disk is full\n$/)
+  assert.notEqual(code, 0)
 })
 
 test('a pipe goes through `send --once` and `receive`, whose ticket comes from stdin', async () => {

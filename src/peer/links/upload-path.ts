@@ -36,6 +36,12 @@ function requireHarmless(name: string): void {
   if (problem) throw new FilesError('NAME_INVALID', `the name of a file or directory must not ${problem.text}`)
 }
 
+/** True for a name that is refused for the kind of file that has it, and not for its spelling. */
+export function isUnwantedKind(name: string): boolean {
+  const folded = foldedName(name)
+  return folded.startsWith('.') || databaseOf(folded) !== undefined || originalOf(name) !== undefined
+}
+
 /** A time from 1970 until now. A later one would make the upload look newer than the edits that follow it. */
 export function uploadTimeOf(sentMs: number | undefined, nowMs: number): number {
   const timeMs = sentMs === undefined || Number.isNaN(sentMs) ? nowMs : sentMs

@@ -128,6 +128,24 @@ test('what the sender cannot read is named on both sides, and the rest arrives',
   assert.equal((await restOf(sent)).error.code, 'SEND_INCOMPLETE')
 })
 
+test('a name that is not UTF-8 counts as missing', async () => {
+  owner.writeAll('latin', { ok: 'ok' })
+  writeFileSync(Buffer.from(`${owner.at('latin')}/caf\xe9`, 'latin1'), 'x')
+  await using sent = await sending(owner.peer, owner.at('latin'), { once: true })
+
+  await assert.rejects(fetchTo(guest.at('latin'), sent.ticket), { code: 'GET_INCOMPLETE', message: /caf/ })
+  assert.deepEqual([readdirSync(guest.at('latin')), (await restOf(sent)).error.code], [['ok'], 'SEND_INCOMPLETE'])
+})
+
+test('a file that changes while it is read counts once', async () => {
+  owner.writeAll('busy', { log: 'l'.repeat(3 * MiB) })
+  let changes = 0
+  const onProgress = ({ note }) => note?.endsWith('log') && changes++ === 0 && fs.utimesSync(owner.at('busy/log'), 1, 1)
+  await using sent = await sending(owner.peer, owner.at('busy'), { onProgress })
+
+  assert.deepEqual([sent.files, changes > 0], [1, true])
+})
+
 test("what the guest's disk refuses is named, and the send waits for a complete delivery", async (t) => {
   owner.writeAll('calls', { 'at 10:30/note': 'a', 'why?': 'b', plain: 'c' })
   fs.symlinkSync('plain', owner.at('calls/link'))

@@ -1,6 +1,16 @@
 // Tickets between real peers: what arrives, what is refused, and what stays out of both clusters.
 import assert from 'node:assert/strict'
-import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, statSync, symlinkSync, utimesSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { after, test } from 'node:test'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
@@ -223,6 +233,15 @@ test('several paths keep their directories and times, a changing file fails alon
   assert.deepEqual(arrived, ['log', 'piped', 'piped (2)', 'trip/ann/1.jpg', 'trip/bob/1.jpg'])
   assert.equal(statSync(owner.at('album/in/trip/ann/1.jpg')).mtimeMs, 1e12)
   assert.ok(existsSync(owner.at('album/in/trip/empty')))
+})
+
+test('an upload fails if a visible file stays behind for its name, and the rest arrives', async () => {
+  const { ticket } = await owner.peer.links.create('album/odd', { ticket: true, upload: true })
+  guest.writeAll('odd', { 'back\\slash': 'a', ok: 'b' })
+  writeFileSync(Buffer.from(`${guest.at('odd')}/caf\xe9`, 'latin1'), 'c')
+
+  const refusal = { code: 'NAME_INVALID', message: /caf.*back\\slash.*1 other file arrived/ }
+  await assert.rejects(guest.peer.sendTo(guest.at('odd'), ticket), refusal)
 })
 
 test('twenty guests that stop reading block neither another guest nor a join, and can continue', async () => {

@@ -24,10 +24,13 @@ export interface AddFileOptions {
 /** Adds the file at an absolute path. Throws FILE_CHANGED, SPECIAL_FILE, PERMISSION, NOT_FOUND_PATH. */
 export async function addFile(run: AddRun, path: string, options: AddFileOptions): Promise<Part> {
   const outcome = await addOrClone(run, path, options)
-  if ('root' in outcome) return outcome.root
+  const root = 'root' in outcome ? outcome.root : await addClone(run, path, outcome)
+  run.files++
+  return root
+}
 
-  // The file was only cloned. Read from the clone, which stays unchanged whatever happens to the original.
-  const { clone, sizeBytes, origin } = outcome
+/** A clone stays unchanged, whatever happens to the original. */
+async function addClone(run: AddRun, path: string, { clone, sizeBytes, origin }: ClonedFile): Promise<Part> {
   const descriptor = await openToRead(clone.path)
   try {
     return await addOpenFile(run, { descriptor, path, clone, sizeBytes, origin })
@@ -103,6 +106,5 @@ async function addOpenFile(run: AddRun, { descriptor, path, sizeBytes, origin, c
 
   const { root, done } = layout.finish(attributes)
   await run.putAll(done)
-  run.files++
   return root
 }

@@ -36,7 +36,7 @@ export interface AddOptions extends StreamOptions, Preserving {
   copies?: AddFileOptions['copies']
   /**
    * Leaves out an entry of a directory that cannot be read, unless this throws. A file that changes is first read
-   * again. The totals may then count some bytes twice.
+   * again. The totals may then count some bytes twice. It also gets the entries whose names are not valid UTF-8.
    */
   onUnreadable?: (path: string, error: unknown) => void
   /** Include directory entries whose names begin with a dot. The path given by the caller is always included. */
@@ -259,7 +259,11 @@ class Tree {
     if (!listing) return await this.#completeEntry(folder.parent!)
 
     const { entries, misnamed } = listing
-    for (const name of misnamed) this.#run.skipMisnamed(join(folder.path, name))
+    for (const name of misnamed) {
+      const path = join(folder.path, name)
+      this.#run.skipMisnamed(path)
+      this.#options.onUnreadable?.(path, new FilesError('NAME_INVALID', `the name of '${path}' is not valid UTF-8`))
+    }
 
     for (const entry of entries) {
       this.#lanes.signal.throwIfAborted()

@@ -149,7 +149,11 @@ export class GuestDownload implements AsyncDisposable {
   readonly explain = (error: unknown): never => {
     this.signal.throwIfAborted()
     const unavailable = (why: string) => new NodeError('LINK_UNAVAILABLE', why, { retryable: true, cause: error })
-    if (codeOf(error) === 'WITHHELD') throw unavailable('the sender no longer has the content as it was offered')
+    const isWithheld = codeOf(error) === 'WITHHELD'
+    const isSentFile = this.shown.takesReports && !this.shown.isFolder
+    if (isWithheld && isSentFile)
+      throw new NodeError('LINK_ENDED', 'the file has changed at the sender; ask for a new ticket', { cause: error })
+    if (isWithheld) throw unavailable('the sender no longer has the content as it was offered')
     if (!['NO_PROVIDERS', 'STALLED'].includes(codeOf(error) ?? '')) throw error
 
     const { failure } = this.#channels

@@ -14,7 +14,7 @@ import { ThrottledChannel } from '../../../network/exchange/throttled-network.ts
 import { leftOutOf, noOmissions, omissionsIn } from '../../gate/contents.ts'
 import type { Outgoing } from '../../gate/outgoing.ts'
 import { NodeError } from '../../home/errors.ts'
-import { parseUploadPath } from '../../links/upload-path.ts'
+import { isUnwantedKind, parseUploadPath } from '../../links/upload-path.ts'
 import { guestLimits, guestTimes } from '../limits.ts'
 import { Dialog, fileHeaders, type Receipt, receipts } from '../messages.ts'
 import { type GatherDeps, gatherFiles, type SendSource, type SentFiles } from '../owner/sent-files.ts'
@@ -127,12 +127,12 @@ class GuestUpload {
       if (receipt === 'ended') throw this.#parts.visit.errorFor('unknown')
       if (receipt === 'unavailable') throw unavailable(path, this.#result.files)
       if (receipt === 'full') this.#failures.push(new NodeError('LINK_FULL', `the link has no room for '${path}'`))
-      if (receipt === 'name' && path === part.path) this.#failures.push(misnamed(target))
+      if (receipt === 'name' && (path === part.path || isMissed(target))) this.#failures.push(misnamed(target))
       if (receipt === 'name') refused.push(path)
       if (receipt !== 'ok' || !isFolder) return
 
       const listing = await readFolder(path)
-      for (const name of listing.misnamed) refused.push(join(path, name))
+      for (const name of listing.misnamed) this.#failures.push(misnamed(`${target}/${name}`))
 
       for (const child of listing.entries) {
         const below = { path: join(path, child.name), target: `${target}/${child.name}`, isFolder: child.isDirectory() }
@@ -266,8 +266,14 @@ function isUploadPath(path: string): boolean {
   }
 }
 
+/** A sender can expect some kinds of files to stay behind, but not one with an odd name or a long path. */
+function isMissed(target: string): boolean {
+  return !isUnwantedKind(posix.basename(target)) && !isUploadPath(target)
+}
+
 function misnamed(target: string): FilesError {
-  const rule = 'it takes no hidden files, database journals, conflict copies or names that its folder ignores'
+  const rule =
+    'it takes only plain UTF-8 names, and no hidden files, database journals, conflict copies or names that its folder ignores'
   return new FilesError('NAME_INVALID', `the link refuses the name '${target}': ${rule}`)
 }
 

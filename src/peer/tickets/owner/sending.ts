@@ -63,7 +63,8 @@ export async function* sendOffer(deps: SendingDeps, source: SendSource, options:
   })
   const watchedStore = watchingFiles(store, (path) => {
     deliveries.noteChanged(path === undefined ? 'a file' : shownPathOf(path))
-    if (!files.isFolder) revoke()
+    // The guest must first hear that the file is withheld. It then leaves, which ends the ticket sooner.
+    if (!files.isFolder) void sleep(clock, guestTimes.probeMs, ending.signal).then(revoke, revoke)
   })
 
   const offer: SendingOffer = {
@@ -91,6 +92,8 @@ export async function* sendOffer(deps: SendingDeps, source: SendSource, options:
     yield sent
 
     for await (const event of deliveries.events(ending.signal)) {
+      const isOnlyFileChanged = !files.isFolder && deliveries.changedPaths.length > 0
+      if (isOnlyFileChanged && event.guest?.state === 'left') revoke()
       if (reports) yield { ...sent, ...event }
     }
 

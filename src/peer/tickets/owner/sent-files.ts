@@ -149,6 +149,8 @@ export async function hashFiles(store: Store, files: SentFiles, options: SendOpt
   return { root, attributesAt: run.attributesAt, shownPathOf: run.shownPathOf, counts }
 }
 
+const entryFailures = ['PERMISSION', 'FILE_CHANGED', 'FILE_IN_USE', 'DISK_FAILED', 'SPECIAL_FILE', 'NAME_INVALID']
+
 class Hashing {
   readonly omissions: Omissions = noOmissions()
   readonly unreadable: string[] = []
@@ -239,7 +241,7 @@ class Hashing {
   #leaveOut(path: string, error: unknown): undefined {
     const code = codeOf(error) ?? ''
     if (code === 'NOT_FOUND_PATH') return
-    if (!['PERMISSION', 'FILE_CHANGED', 'FILE_IN_USE', 'DISK_FAILED', 'SPECIAL_FILE'].includes(code)) throw error
+    if (!entryFailures.includes(code)) throw error
 
     this.unreadable.push(this.shownPathOf(path))
   }
