@@ -23,6 +23,7 @@ const files = {
   'beach.jpg': 'a third beach',
   'film.mov': Buffer.alloc(100_000, 1),
   'handbook/intro.md': '# Welcome',
+  'index.html': '<h1>Welcome</h1>',
   'docker/compose.yaml': '',
 }
 
