@@ -5,8 +5,8 @@ import { systemClock } from './clock.ts'
 import { Slots } from './slots.ts'
 
 /** The size of the thread pool. launch.js sets it to 16; an application that embeds a peer has 4 by default. */
-const threads = Number(process.env.UV_THREADPOOL_SIZE) || 4
-const callsMax = Math.max(1, Math.min(4, Math.floor(threads / 2)))
+export const poolThreads: number = Number(process.env.UV_THREADPOOL_SIZE) || 4
+const callsMax = Math.max(1, Math.min(4, Math.floor(poolThreads / 2)))
 
 export type DiskCalls = <T>(call: () => Promise<T>) => Promise<T>
 

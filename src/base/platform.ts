@@ -96,6 +96,11 @@ export function windowsProgram(name: string): string {
   return `${process.env.SystemRoot ?? 'C:\\Windows'}\\System32\\${name}.exe`
 }
 
+/** The cores that this process may use. A container's CPU limit counts. */
+export function coreCount(): number {
+  return process.getBuiltinModule('node:os').availableParallelism()
+}
+
 export function isWorkerThread(): boolean {
   return !process.getBuiltinModule('node:worker_threads').isMainThread
 }

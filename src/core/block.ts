@@ -75,6 +75,23 @@ export interface LentMemory {
   /** Adds a reference. Code that needs the bytes later must call this before the call that passed them returns. */
   hold(): void
   release(): void
+  /**
+   * Starts to hash the bytes on another thread, or returns undefined if that is not worthwhile. The bytes must never
+   * change afterwards, and the caller must keep its reference until the promise resolves. It never rejects.
+   */
+  hashAhead?(): Promise<void> | undefined
+  /** The SHA-256 that `hashAhead` has computed, with one character per byte. */
+  readonly sha256?: string | undefined
+}
+
+/** The SHA-256 of `bytes`, if they are the whole of this buffer and another thread has hashed it. */
+function hashedAhead(bytes: Uint8Array, memory: LentMemory | undefined): string | undefined {
+  return memory?.bytes === bytes ? memory.sha256 : undefined
+}
+
+/** Starts `hashAhead` if SHA-256 is the hash that will be needed. */
+export function hashAheadFor(hashCode: number, memory: LentMemory | undefined): Promise<void> | undefined {
+  return hashNames.get(hashCode) === 'sha256' ? memory?.hashAhead?.() : undefined
 }
 
 export class Block {
@@ -101,14 +118,15 @@ export class Block {
         'BLOCK_TOO_LARGE',
         `block ${cid} has ${bytes.byteLength} bytes; the limit is ${limits.blockBytesMax}`,
       )
-    if (!matches(cid, bytes)) throw new CoreError('MISMATCH', `the data does not match the hash of block ${cid}`)
+    if (!matches(cid, bytes, memory))
+      throw new CoreError('MISMATCH', `the data does not match the hash of block ${cid}`)
 
     return new Block(cid, bytes, memory)
   }
 
   /** Like `verify`, for bytes read from disk: returns undefined on a mismatch. Throws HASH_UNSUPPORTED. */
   static matching(cid: CID, bytes: Uint8Array, memory?: LentMemory): Block | undefined {
-    return matches(cid, bytes) ? new Block(cid, bytes, memory) : undefined
+    return matches(cid, bytes, memory) ? new Block(cid, bytes, memory) : undefined
   }
 
   /**
@@ -123,7 +141,7 @@ export class Block {
   static of(codec: number, bytes: Uint8Array, version: 0 | 1 = 1, memory?: LentMemory): Block {
     // Build the CID as a string with one character per byte. 0x12 is SHA-256, 0x20 its length, and 0x01 the CID
     // version.
-    const multihash = `\x12\x20${sha256Text(bytes)}`
+    const multihash = `\x12\x20${hashedAhead(bytes, memory) ?? sha256Text(bytes)}`
     const prefix = version === 0 ? '' : `\x01${textOf(varintBytes(codec))}`
     return new Block(cidFrom(bytesOfText(prefix + multihash)), bytes, memory)
   }
@@ -150,7 +168,7 @@ export function digestOf(code: number, bytes: Uint8Array): Uint8Array | undefine
 }
 
 /** True if the bytes have the CID's hash. Throws HASH_UNSUPPORTED. */
-export function matches(cid: CID, bytes: Uint8Array): boolean {
+export function matches(cid: CID, bytes: Uint8Array, memory?: LentMemory): boolean {
   requireKnownHash(cid)
 
   // A truncated digest never matches, since accepting it would make forgery cheap.
@@ -158,7 +176,8 @@ export function matches(cid: CID, bytes: Uint8Array): boolean {
   const name = hashNames.get(code)
   if (name !== undefined) {
     const expected = code === hiddenCode ? digest.subarray(-sha256Bytes) : digest
-    return hash(name, bytes, 'binary') === textOf(expected)
+    const known = name === 'sha256' ? hashedAhead(bytes, memory) : undefined
+    return (known ?? hash(name, bytes, 'binary')) === textOf(expected)
   }
 
   const actual = code === identityCode ? bytes : blake(blakeNames.get(code)!, bytes)

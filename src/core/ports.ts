@@ -120,6 +120,8 @@ export interface Lease extends Disposable {
 export interface LeaseOptions {
   /** Blocks written or touched under the lease count as held for the cluster (see HeldBytes). */
   isHeld?: boolean
+  /** The blocks are pinned or published as soon as they are written, so `takeFresh` may vouch for them. */
+  isHeldNext?: boolean
   /**
    * For content that is only read. The lease protects nothing, and its writers store blocks only while the cache has
    * room, so a block that was put may be absent afterwards.
@@ -139,6 +141,8 @@ export interface BlockStore extends BlockReader {
   isReference?(cid: CID): boolean
   /** Checks that a derived block, such as a ciphertext, can still be computed. This is cheaper than computing it. */
   canDerive?(cid: CID): Promise<boolean>
+  /** True, once, for a large block that was just hashed and synced under an `isHeldNext` lease. */
+  takeFresh?(cid: CID): boolean
   /** Size in bytes; undefined if the block is not here. */
   sizeOf(cid: CID): number | undefined
   /**
@@ -438,6 +442,8 @@ export interface DagOptions extends Using {
   onLeaf?: ((cid: CID, block: Block) => void) | undefined
   /** Verifies blocks that are already stored, instead of trusting them. */
   rereads?: boolean
+  /** With `rereads`: true for a stored block that needs no verification. */
+  isVerified?: ((cid: CID) => boolean) | undefined
   /** Selects the links of a block to follow. The default is all links. */
   linksOf?: LinksOf
   /** Leaves out what is known to be complete here. Only for a fetch that follows all links and keeps all blocks. */

@@ -10,7 +10,7 @@
 // `packs-SHARD/ID`. Each added disk has a *tag*, a letter with which the IDs of its files begin (file-ids.ts).
 
 import { constants } from 'node:fs'
-import { chmod, copyFile, type FileHandle, lstat, mkdir, open, rename, rm } from 'node:fs/promises'
+import { chmod, copyFile, lstat, mkdir, open, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { boundedCalls, type DiskCalls, onDisk, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -23,6 +23,7 @@ import { limits } from '../../core/limits.ts'
 import type { Clone } from '../../core/ports.ts'
 import { fileName, parseFileName, shardOf } from './block-file-names.ts'
 import { BlockMemory } from './block-memory.ts'
+import { BlockReads, openForReading } from './block-reads.ts'
 import { DurableFiles } from './durable-files.ts'
 import { StoreError, writeError } from './errors.ts'
 import { homeTag, isPack, newFileId } from './file-ids.ts'
@@ -110,6 +111,7 @@ export class DiskFiles implements BlockFiles {
   readonly #tag: string
   readonly memory: BlockMemory
   readonly #durable: DurableFiles
+  readonly #reads = new BlockReads()
   readonly #syncTogether: DiskFilesDeps['trySyncWithOneFlush']
   /**
    * Limits concurrent calls to an added disk, in case it hangs. The home directory needs no limit: if it hangs, so does
@@ -251,7 +253,7 @@ export class DiskFiles implements BlockFiles {
 
   async #read(name: FileName, place: Place | undefined): Promise<Uint8Array | undefined> {
     try {
-      await using file = await this.#openForReading(name)
+      await using file = await openForReading(this.#path(name))
       const { size } = await file.stat()
       // A file larger than any block is corrupt, and a truncated read is enough to fail the hash check.
       const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? Math.min(size, limits.blockBytesMax + 1))
@@ -266,20 +268,9 @@ export class DiskFiles implements BlockFiles {
   }
 
   readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
-    return this.#limitCalls(() => this.#readInto(bytes, name, offset))
-  }
-
-  async #readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
-    await using file = await this.#openForReading(name)
-    // Read the times first, so that any later change of the bytes results in a different time.
-    const { ctimeMs, mtimeMs } = await file.stat()
-    const { bytesRead } = await file.read(bytes, 0, bytes.byteLength, offset)
-    return bytesRead === bytes.byteLength ? Math.max(ctimeMs, mtimeMs) : undefined
-  }
-
-  /** Retries while the process has too many open files, or another program has locked this one on Windows. */
-  #openForReading(name: FileName): Promise<FileHandle> {
-    return retryOnWindowsLock(() => whenFree(() => open(this.#path(name), 'r')))
+    // A clone has been read through the page cache when it was added, and a pack has only small blocks.
+    const mayBypassCache = !isClone(name) && this.memory.has(bytes)
+    return this.#limitCalls(() => this.#reads.readInto(bytes, this.#path(name), { offset, mayBypassCache }))
   }
 
   async remove(names: FileName[]): Promise<void> {

@@ -1,14 +1,18 @@
 // A pool of reusable buffers for blocks. Fresh memory for each block would have to be mapped, which costs more than
 // writing it to the disk. Direct I/O needs aligned buffers, so the pool uses WebAssembly memory, the only kind in
 // JavaScript that is known to be page-aligned.
+import { useFallback } from '../../base/failures.ts'
 import type { LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
+import type { HashThreads } from './hash-threads.ts'
 import { storeLimits } from './limits.ts'
 
 const slotBytes = 1024 * 1024
 const wasmPageBytes = 65_536
 
 export class BlockMemory {
+  /** Without it, as in a simulation, all hashing stays on the main thread. */
+  hashThreads: Pick<HashThreads, 'sha256'> | undefined
   readonly #reservedSlots: number
   readonly #lendableSlots: number
   readonly #allocate: (sizeBytes: number) => ArrayBufferLike | undefined
@@ -38,8 +42,13 @@ export class BlockMemory {
 
     const slot = free.pop()!
     let referenceCount = 1
-    return {
+    const memory: LentMemory & { sha256: string | undefined } = {
       bytes: slot.subarray(0, sizeBytes),
+      sha256: undefined,
+      hashAhead: () =>
+        this.hashThreads?.sha256(memory.bytes)?.then((digest) => {
+          memory.sha256 = digest
+        }, useFallback),
       hold: () => {
         if (referenceCount === 0) throw new Error('this memory was released and may have been reused')
         referenceCount++
@@ -50,6 +59,7 @@ export class BlockMemory {
         if (referenceCount === 0) this.give(slot)
       },
     }
+    return memory
   }
 
   /** True if the bytes are in this pool's memory. */

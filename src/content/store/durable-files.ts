@@ -23,6 +23,16 @@ import { storeLimits } from './limits.ts'
 /** The alignment of offsets, lengths and buffers for direct I/O. It is a multiple of every common sector size. */
 const pageBytes = 4096
 
+/** True for the errors with which a file system says that it has no direct I/O. */
+export function refusesDirectIo(error: unknown): boolean {
+  return ['EINVAL', 'EOPNOTSUPP', 'ENOTSUP'].includes(codeOf(error) ?? '')
+}
+
+/** Bytes that start at the beginning of a slot, and whatever follows them there up to a whole page. */
+export function paddedToPage({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, Math.ceil(byteLength / pageBytes) * pageBytes)
+}
+
 export class DurableFiles {
   readonly #memory: BlockMemory
   readonly #waitingWrites: (() => void)[] = []
@@ -109,7 +119,7 @@ export class DurableFiles {
       })
       return true
     } catch (error) {
-      if (!['EINVAL', 'EOPNOTSUPP', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
+      if (!refusesDirectIo(error)) throw error
       this.#triesDirectIo = false
       return false
     } finally {
@@ -127,14 +137,8 @@ async function writeViaSlot(file: FileHandle, bytes: Uint8Array, slot: Uint8Arra
   }
 }
 
-/** Writes bytes that start at the beginning of a slot, padded to a whole page with whatever follows them there. */
-async function writePadded(
-  file: FileHandle,
-  { buffer, byteOffset, byteLength }: Uint8Array,
-  at: number,
-): Promise<void> {
-  const paddedBytes = Math.ceil(byteLength / pageBytes) * pageBytes
-  const padded = new Uint8Array(buffer, byteOffset, paddedBytes)
+async function writePadded(file: FileHandle, bytes: Uint8Array, at: number): Promise<void> {
+  const padded = paddedToPage(bytes)
   const { bytesWritten } = await file.write(padded, 0, padded.byteLength, at)
 
   // A full disk causes a short write. Writing the remainder raises the actual error.

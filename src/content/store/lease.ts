@@ -11,6 +11,7 @@ export class StoreLease implements Lease {
   readonly reason: string
   readonly generation: number
   readonly isHeld: boolean
+  readonly isHeldNext: boolean
   readonly isCache: boolean
   readonly isLasting: boolean
   newBytes = 0
@@ -18,12 +19,13 @@ export class StoreLease implements Lease {
 
   constructor(
     reason: string,
-    { isHeld = false, isCache = false, isLasting = false }: LeaseOptions,
+    { isHeld = false, isHeldNext = false, isCache = false, isLasting = false }: LeaseOptions,
     { generation, end }: { generation: number; end: (lease: StoreLease) => void },
   ) {
     this.reason = reason
     this.generation = generation
     this.isHeld = isHeld
+    this.isHeldNext = isHeldNext
     this.isCache = isCache
     this.isLasting = isLasting
     this.#end = end

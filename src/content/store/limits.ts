@@ -72,8 +72,22 @@ export const storeLimits = {
   fileWritesMax: 8,
   /** Blocks remembered as recently verified (passing.ts). This covers 4 GiB of a large file with 1 MB of memory. */
   hashedBlocksMax: 4_096,
-  /** Pooled 1 MiB buffers that can be lent: enough for one writer's blocks in flight and its read-ahead. */
-  lentBlocksMax: 22,
+  /** Blocks remembered as just written (fresh-blocks.ts). This covers 128 GiB with about 20 MB of memory. */
+  freshBlocksMax: 131_072,
+  /** A smaller block is always read through the page cache, where it costs little and may be already. */
+  directReadBytesMin: 256 * KiB,
+  /** Reads of a block that bypass the page cache (block-reads.ts): one for each other holder of three copies. */
+  directReadsMax: 2,
+  /** Blocks whose reads are counted on each disk. This covers 4 GiB with 1 MB of memory. */
+  readCountsMax: 4_096,
+  /** Hashes that run on other threads at a time. Four keep up with all that the main thread can hand over. */
+  hashThreadsMax: 4,
+  /** For a smaller block, handing it to another thread costs the main thread about as much as hashing it. */
+  threadHashBytesMin: 256 * KiB,
+  /** The main thread hashes large blocks itself up to this rate, which takes 1 to 4% of its time. */
+  mainThreadHashing: { perSecond: 16 * MiB, burst: 8 * MiB },
+  /** Pooled 1 MiB buffers that can be lent: enough for one writer's blocks in flight, its read-ahead and hashing. */
+  lentBlocksMax: 26,
   /** When space is short, garbage triggers a collection only once it reaches the store's size divided by this. */
   collectPart: 100,
   /** The smallest batch of block files checked for existence. It detects an emptied directory in a few milliseconds. */
@@ -117,6 +131,8 @@ export const storeTimes = {
   diskRetryMs: 60_000,
   /** How often the removal of a disk checks whether the last writes to it have been committed. */
   diskWritersMs: 250,
+  /** A block that an add has hashed and synced is not read back for this machine's first copy within this time. */
+  freshForMs: 10 * 60_000,
   /** A verified block is not hashed again for this long by reads that only forward its bytes (passing.ts). */
   hashedForMs: 60_000,
   /**

@@ -9,6 +9,7 @@
 import { realpath } from 'node:fs/promises'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { textOf } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
@@ -32,6 +33,7 @@ import type { Reporting } from '../../core/progress.ts'
 import { adoptFiles, type StorePlace } from './adopt.ts'
 import { Aliases } from './aliases.ts'
 import { type BlockFiles, DiskFiles, type DiskFilesDeps, makeBlocksDirectory } from './block-files.ts'
+import { BlockMemory } from './block-memory.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
 import type { CollectDeps, Collected, CollectOptions } from './collect.ts'
@@ -43,10 +45,12 @@ import { SystemDiskHost } from './disks/system-host.ts'
 import { isBrokenReference } from './entry.ts'
 import { type StoreError, writeError } from './errors.ts'
 import { isPack } from './file-ids.ts'
+import { FreshBlocks } from './fresh-blocks.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
+import { HashThreads } from './hash-threads.ts'
 import { StoreLease } from './lease.ts'
-import { storeTimes } from './limits.ts'
+import { storeLimits, storeTimes } from './limits.ts'
 import { LooseBlocks, type LooseSize } from './loose-blocks.ts'
 import { StoreMaintenance } from './maintenance.ts'
 import { PassingReader } from './passing.ts'
@@ -93,8 +97,10 @@ export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePl
   })
 
   const catalog = scope.use(await Catalog.open(directory))
-  const files = new DiskFiles({ ...deps, home: catalog.home }, directory)
-  const host = new SystemDiskHost({ ...deps, home: catalog.home, memory: files.memory }, await realpath(directory))
+  const memory = new BlockMemory(storeLimits.fileWritesMax)
+  memory.hashThreads = new HashThreads(deps.clock)
+  const files = new DiskFiles({ ...deps, home: catalog.home, memory }, directory)
+  const host = new SystemDiskHost({ ...deps, home: catalog.home, memory }, await realpath(directory))
   const store = new Store({ ...deps, host }, catalog, files)
   await store.disks.open()
 
@@ -131,6 +137,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   /** A fast read path with pooled buffers, for callers that only pass the bytes on. */
   readonly #passing: PassingReader
   readonly #reads: StoredReads
+  readonly #fresh: FreshBlocks
   readonly #maintenance: StoreMaintenance
   readonly #log: Log
   readonly #leases = new Set<StoreLease>()
@@ -170,6 +177,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       alone: (work) => this.#maintenance.alone(work),
     })
     this.#passing = new PassingReader({ catalog, files, clock })
+    this.#fresh = new FreshBlocks(clock)
 
     this.cache = new Cache({ catalog, clock, log, collect: () => this.gc({ signal: this.#closing.signal }) })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
@@ -184,7 +192,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       files,
       references: this.references,
       log,
-      onDamage: (blocks) => this.onDamage(blocks),
+      onDamage: (blocks) => {
+        this.#fresh.forget()
+        this.onDamage(blocks)
+      },
       onLost: (cid) => this.#reportLost(cid),
     })
     this.#maintenance = new StoreMaintenance({
@@ -219,6 +230,12 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
     const entry = this.#catalog.entry(cid.multihash.bytes)
     return entry ? entry.kind === 'reference' : this.references.sizeOf(cid) !== undefined
+  }
+
+  takeFresh({ multihash }: CID): boolean {
+    const entry = this.#catalog.entry(multihash.bytes)
+    if (!entry || !('fileId' in entry)) return false
+    return this.#fresh.take(textOf(multihash.bytes), entry.fileId)
   }
 
   /** True if the block takes no space of its own, because it is stored in a clone of a user's file. */
@@ -300,6 +317,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       reader: this,
       references: this.references,
       leased,
+      fresh: leased.isHeldNext ? this.#fresh : undefined,
       log: this.#log,
       onCloned: () => this.#maintenance.tidySoon(),
     })
@@ -412,6 +430,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   /** Waits for a running collection; writers must have been flushed. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelDrain?.()
+    this.#fresh.forget()
     this.#catalog.onDeferred = () => {}
     // Abort background work such as tidying clones. It may have gigabytes to write, and can resume after a restart.
     this.#closing.abort()
@@ -422,6 +441,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   #reportLost(cid?: CID): void {
     this.whole.forget()
+    this.#fresh.forget()
     for (const listener of this.#lossListeners) listener(cid)
   }
 }

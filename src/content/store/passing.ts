@@ -9,7 +9,7 @@ import { textOf } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { useFallback } from '../../base/failures.ts'
 import { Lru } from '../../base/lru.ts'
-import { Block, codecs, type LentMemory } from '../../core/block.ts'
+import { Block, codecs, hashAheadFor, type LentMemory } from '../../core/block.ts'
 import type { Passing } from '../../core/ports.ts'
 import { type BlockFiles, cloneName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
@@ -56,7 +56,7 @@ export class PassingReader {
     if (!lent) return undefined
 
     if (isPassing === 'rehashed') this.#verifications.delete(lent.place)
-    const block = this.#verify(cid, lent)
+    const block = await this.#verify(cid, lent)
     if (!block) lent.memory.release()
     return block
   }
@@ -79,12 +79,13 @@ export class PassingReader {
     return undefined
   }
 
-  #verify(cid: CID, { memory, place, changedMs }: Lent): Block | undefined {
+  async #verify(cid: CID, { memory, place, changedMs }: Lent): Promise<Block | undefined> {
     const nowMs = this.#clock.monotonicMs()
     const last = this.#verifications.get(place)
     const isStillValid = last?.changedMs === changedMs && nowMs - last.hashedMs < storeTimes.hashedForMs
     if (isStillValid) return Block.known(cid, memory.bytes, memory)
 
+    await hashAheadFor(cid.multihash.code, memory)
     const block = Block.matching(cid, memory.bytes, memory)
     // Do not remember a file that has just changed: a second write could leave its timestamp the same.
     if (block && this.#clock.nowMs() - changedMs > storeTimes.fileTimeMs)

@@ -12,7 +12,7 @@ import { referenceChanged } from './errors.ts'
 import type { StoreReferences } from './references.ts'
 
 interface ReadableDeps {
-  store: Required<Omit<BlockStore, 'use' | 'fetchAll' | 'canDerive'>>
+  store: Required<Omit<BlockStore, 'use' | 'fetchAll' | 'canDerive' | 'takeFresh'>>
   catalog: Catalog
   references: StoreReferences
   memory: BlockMemory

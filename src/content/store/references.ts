@@ -13,7 +13,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { newBytes, textOf } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
-import { Block, impliedBytes, type LentMemory } from '../../core/block.ts'
+import { Block, hashAheadFor, impliedBytes, type LentMemory } from '../../core/block.ts'
 import type { BlockReference, ReferencedFile, References } from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { rawCidOf } from './entry.ts'
@@ -257,6 +257,7 @@ export class StoreReferences implements References {
     if (length === undefined) return 'missing'
 
     if (length !== bytes.byteLength) return 'changed'
+    await hashAheadFor(cid.multihash.code, memory)
     return Block.matching(cid, bytes, memory) ?? 'changed'
   }
 

@@ -29,6 +29,7 @@ import type { SpreadFiles } from './disks/spread-files.ts'
 import { type Entry, isBrokenReference } from './entry.ts'
 import { diskGone, isUnreadable, StoreError, writeError } from './errors.ts'
 import { tagOf } from './file-ids.ts'
+import type { FreshBlocks } from './fresh-blocks.ts'
 import { storeLimits } from './limits.ts'
 import { uses } from './locations.ts'
 import { applyPendingBlock, type PendingBlock } from './pending-block.ts'
@@ -49,6 +50,8 @@ export interface WriterDeps {
    * `newBytes` the size of each that was not held before.
    */
   leased: { readonly generation: number; readonly isHeld: boolean; readonly isCache?: boolean; newBytes: number }
+  /** Learns of the large blocks that this writer has made durable. */
+  fresh?: Pick<FreshBlocks, 'note'> | undefined
   /** Called when blocks may have moved from an older clone to a new one. */
   onCloned?: () => void
 }
@@ -60,6 +63,7 @@ export class StoreWriter implements BlockWriter {
   readonly #reader: Reader
   readonly #references: WriterDeps['references']
   readonly #leased: WriterDeps['leased']
+  readonly #fresh: WriterDeps['fresh']
   readonly #onCloned: (() => void) | undefined
 
   /** Files that have changed since their earlier locations were recorded. */
@@ -86,13 +90,14 @@ export class StoreWriter implements BlockWriter {
   /** Resolves when a file write or a commit ends, which may make room for further blocks. */
   #progress = Promise.withResolvers<void>()
 
-  constructor({ catalog, files, reader, references, leased, log, onCloned }: WriterDeps) {
+  constructor({ catalog, files, reader, references, leased, fresh, log, onCloned }: WriterDeps) {
     this.#log = log
     this.#catalog = catalog
     this.#files = files
     this.#reader = reader
     this.#references = references
     this.#leased = leased
+    this.#fresh = fresh
     this.#onCloned = onCloned
   }
 
@@ -363,6 +368,9 @@ export class StoreWriter implements BlockWriter {
       if (batch.writeRows && this.#hasLostDisk) throw diskGone()
 
       unneeded = await this.#catalog.change(() => this.#listBatch(batch))
+      for (const pending of blocks) {
+        if ('fileId' in pending) this.#fresh?.note(textOf(pending.key), pending.fileId)
+      }
     } catch (error) {
       // Undo what `#listBatch` has added, if the transaction got that far.
       this.#leased.newBytes -= batch.newBytes

@@ -91,6 +91,10 @@ export class SealedBlocks implements BlockStore {
     return plain !== undefined
   }
 
+  takeFresh(cid: CID): boolean {
+    return this.#deps.store.takeFresh?.(this.sourceOf(cid)?.hidden ?? cid) === true
+  }
+
   lease(reason: string, options?: LeaseOptions): Lease {
     return this.#deps.store.lease(reason, options)
   }

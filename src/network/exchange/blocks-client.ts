@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader } from '../../base/frames.ts'
+import { hashAheadFor, type LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Channel } from '../../core/ports.ts'
 import {
@@ -28,8 +29,16 @@ export interface Asked {
   cid: CID
 }
 
+interface Received {
+  cid: CID
+  bytes: Uint8Array
+  memory: LentMemory | undefined
+}
+
 /** Answered requests are removed from the list in batches of this size, since each removal copies the rest. */
 const answeredKeptMax = 1_024
+/** Received blocks that may wait for their hash while the next one is read. */
+const hashingMax = 4
 
 export class BlocksSupplier implements Supplier {
   readonly #channel: Channel
@@ -40,6 +49,8 @@ export class BlocksSupplier implements Supplier {
   /** Answers of these two kinds are collected here, and reported in batches. */
   #presences: Presence[] = []
   #referrals: Referral[] = []
+  /** The blocks that other threads are hashing. Each is reported after the one before it, and no promise rejects. */
+  readonly #hashing: Promise<void>[] = []
   #closed = false
 
   constructor(channel: Channel, events: SupplierEvents) {
@@ -87,6 +98,10 @@ export class BlocksSupplier implements Supplier {
         }
 
         const { question, cid } = this.#nextRequest()
+        const isBlock = question !== 'have' && head > 0 && head < referralBase
+        // Answers are reported in the order of their requests.
+        if (!isBlock && this.#hashing.length > 0) await this.#hashing.at(-1)
+
         if (question === 'share' && head >= referralBase) {
           this.#referrals.push(await readReferral(reader, head))
           if (reader.buffered === 0) this.#reportReferrals()
@@ -102,8 +117,9 @@ export class BlocksSupplier implements Supplier {
         if (this.#closed) return
       }
 
-      this.#fail(new ExchangeError('PEER_BROKEN', 'the peer closed the stream', { retryable: true }))
+      throw new ExchangeError('PEER_BROKEN', 'the peer closed the stream', { retryable: true })
     } catch (error) {
+      if (this.#hashing.length > 0) await this.#hashing.at(-1)
       this.#fail(error)
     }
   }
@@ -125,10 +141,27 @@ export class BlocksSupplier implements Supplier {
     const memory = this.#events.lend?.(cid, sizeBytes)
     try {
       const bytes = await reader.exact(sizeBytes, { into: memory?.bytes })
-      if (!this.#closed) await this.#events.onAnswer(cid, bytes, memory)
+      const hashed = hashAheadFor(cid.multihash.code, memory)
+      if (hashed || this.#hashing.length > 0) await this.#reportInTurn({ cid, bytes, memory }, hashed)
+      else if (!this.#closed) await this.#events.onAnswer(cid, bytes, memory)
     } finally {
       memory?.release()
     }
+  }
+
+  /** Reports the block once it and all earlier ones are hashed. Waits only while too many blocks are waiting. */
+  async #reportInTurn({ cid, bytes, memory }: Received, hashed: Promise<void> | undefined): Promise<void> {
+    memory?.hold()
+    const reported = Promise.all([this.#hashing.at(-1), hashed])
+      .then(() => (this.#closed ? undefined : this.#events.onAnswer(cid, bytes, memory)))
+      .catch((error) => this.#fail(error))
+      .finally(() => {
+        memory?.release()
+        void this.#hashing.shift()
+      })
+    this.#hashing.push(reported)
+
+    if (this.#hashing.length > hashingMax) await this.#hashing[0]
   }
 
   /** Takes the request that the next answer belongs to. Throws PEER_BROKEN if there is none. */

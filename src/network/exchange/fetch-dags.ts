@@ -97,7 +97,7 @@ class FetchWalk {
   /** Decides what a block needs. If it is stored and is to be kept, also protects it from garbage collection. */
   stepFor(cid: CID): BlockStep {
     const { store, writer } = this.#deps
-    const { rereads, onLeaf } = this.#options
+    const { rereads, isVerified, onLeaf } = this.#options
 
     // `touch` returns whether the block is stored, and if so adds it to the writer's lease.
     const mayLease = this.#isKept && !this.isCopied(cid)
@@ -106,7 +106,7 @@ class FetchWalk {
 
     // A stored block is read only if the caller wants its bytes, wants it verified, or its links are needed.
     if (onLeaf) return 'read'
-    if (rereads) return isSealed(cid) ? 'derive or read' : 'read'
+    if (rereads && !isVerified?.(cid)) return isSealed(cid) ? 'derive or read' : 'read'
 
     const mayHaveLinks = cid.code !== codecs.raw
     return mayHaveLinks ? 'read' : 'nothing'

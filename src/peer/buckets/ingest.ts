@@ -18,7 +18,7 @@ export async function ingestIntoStore(
   onFailed: () => void,
 ): Promise<Ingested> {
   await using scope = new Scope()
-  await using writer = store.writer(scope.use(store.lease('put into a folder')))
+  await using writer = store.writer(scope.use(store.lease('put into a folder', { isHeldNext: true })))
 
   try {
     const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { ...options, profile: defaultProfile })

@@ -11,7 +11,7 @@ import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
 import { valueTooLarge } from '../../content/files/unixfs/values.ts'
 import { Block, dagJoseCodec, inlineBytes, sha256Code } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockWriter, Lease, LinksOf } from '../../core/ports.ts'
+import type { BlockWriter, Lease, LeaseOptions, LinksOf } from '../../core/ports.ts'
 import { NodeError } from '../home/errors.ts'
 import { notPublic } from '../node/public-pins.ts'
 import { contentOf } from '../operations/content.ts'
@@ -34,11 +34,12 @@ export interface AddSettings extends Omit<UploadOptions, 'profile' | 'entriesMax
 
 function withWriter<T>(
   { deps, signal }: RpcContext,
+  leaseOptions: LeaseOptions,
   work: (writer: BlockWriter, lease: Lease, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   return deps.operations.run({ signal }, async (signal) => {
     refuseOnStorage(deps.needOnline())
-    using lease = deps.store.lease('add')
+    using lease = deps.store.lease('add', leaseOptions)
     await using writer = deps.store.writer(lease)
     return await work(writer, lease, signal)
   })
@@ -49,7 +50,7 @@ export function addEntries(
   entries: AsyncIterable<UploadEntry>,
   { shape, onlyHash, pin, label, ...settings }: AddSettings,
 ): Promise<void> {
-  return withWriter(context, async (writer, _lease, signal) => {
+  return withWriter(context, { isHeldNext: pin }, async (writer, _lease, signal) => {
     const options = { ...settings, profile: { ...unixfsV0, ...shape }, entriesMax: rpcLimits.entriesMax, signal }
     const roots = await addUpload(onlyHash ? discardingWriter : writer, entries, options)
     await writer.flush({ signal })
@@ -85,7 +86,7 @@ export function putBlocks(
   contents: AsyncIterable<Uint8Array>,
   { codec, hashCode, version, pin, isNode }: PutSettings,
 ): Promise<{ cid: CID; sizeBytes: number }[]> {
-  return withWriter(context, async (writer, lease, signal) => {
+  return withWriter(context, {}, async (writer, lease, signal) => {
     const stored: { cid: CID; sizeBytes: number }[] = []
     for await (const bytes of contents) {
       const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)
@@ -131,7 +132,7 @@ export function importCars(
   cars: AsyncIterable<AsyncIterable<Uint8Array>>,
   pin: boolean,
 ): Promise<ImportedCars> {
-  return withWriter(context, async (writer, lease, signal) => {
+  return withWriter(context, {}, async (writer, lease, signal) => {
     const result: ImportedCars = { roots: [], blocks: 0, sizeBytes: 0 }
     const distinctRoots = new Map<string, CID>()
 

@@ -224,7 +224,7 @@ export class Receiving {
     }
 
     const { store } = folder
-    using lease = store.lease('upload to a link')
+    using lease = store.lease('upload to a link', { isHeldNext: true })
     await using writer = store.writer(lease)
     const content = this.#withLimitChecks(secret, file.content, progress)
     const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { profile: defaultProfile, signal })

@@ -210,6 +210,7 @@ function sealedStore({ store, sealed }: VaultDeps): PinsDeps['store'] {
     has: (cid) => blocks.has(cid),
     sizeOf: (cid) => blocks.sizeOf(cid),
     isReference: (cid) => blocks.isReference(cid),
+    takeFresh: (cid) => blocks.takeFresh(cid),
     get: (cid, options) => blocks.get(cid, options),
     unverified: (cid, options) => blocks.unverified(cid, options),
     lease: (reason, options) => blocks.lease(reason, options),

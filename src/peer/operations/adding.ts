@@ -86,7 +86,7 @@ async function storeHere(
   { isPinned }: { isPinned: boolean },
 ): Promise<Stored> {
   const { signal } = options
-  using lease = store.lease('add')
+  using lease = store.lease('add', { isHeldNext: isPinned })
   await using writer = options.onlyHash ? discardingWriter : store.writer(lease)
 
   const { cid, dagBytes, added } = await addContent(writer, source, options)

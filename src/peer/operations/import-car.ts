@@ -75,7 +75,7 @@ async function storeRoots(
 ): Promise<StoredRoot[]> {
   const options = withFetchLimit(given)
   const { signal, onProgress } = options
-  using lease = deps.store.lease('import')
+  using lease = deps.store.lease('import', { isHeldNext: options.pin !== false })
   await using writer = deps.store.writer(lease)
 
   const { roots, blocks, sizeBytes } = await importCar({ writer: limited(writer, options) }, car, {

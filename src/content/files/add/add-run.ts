@@ -5,7 +5,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Slots } from '../../../base/slots.ts'
-import { Block, type LentMemory } from '../../../core/block.ts'
+import { Block, hashAheadFor, type LentMemory, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockWriter, Clone, OnProgress } from '../../../core/ports.ts'
 import { fileIoLimits } from '../limits.ts'
@@ -93,6 +93,12 @@ export class AddRun {
   /** A pooled buffer for a leaf, which the caller must release; undefined if none is available. */
   lend(sizeBytes: number): LentMemory | undefined {
     return this.#writer.lend?.(sizeBytes)
+  }
+
+  /** Hashes a filled buffer on another thread, if that is worthwhile and its bytes become a leaf as they are. */
+  hashAhead(memory: LentMemory | undefined): Promise<void> | undefined {
+    const { rawLeaves, hashCode = sha256Code } = this.profile
+    return rawLeaves ? hashAheadFor(hashCode, memory) : undefined
   }
 
   async putAll(blocks: Iterable<Block>): Promise<void> {

@@ -1,4 +1,5 @@
-// Reads a file in chunks. Reading runs ahead of hashing, within a memory budget that all files of one operation share.
+// Reads a file in chunks. Reading and hashing run ahead of storing, within a memory budget that all files of one
+// operation share.
 import { abandoned, handledElsewhere } from '../../../base/failures.ts'
 import type { LentMemory } from '../../../core/block.ts'
 import { FilesError } from '../errors.ts'
@@ -75,7 +76,11 @@ function startRead(
 ): PendingRead {
   const share = run.bytesInFlight.take(length)
   const memory = share.then(() => run.lend(length))
-  const bytes = memory.then((lent) => readAt(descriptor, path, offset, length, lent?.bytes))
+  const bytes = memory.then(async (lent) => {
+    const read = await readAt(descriptor, path, offset, length, lent?.bytes)
+    if (read) await run.hashAhead(lent)
+    return read
+  })
   bytes.catch(handledElsewhere)
   return { share, memory, bytes }
 }

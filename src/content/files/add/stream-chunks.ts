@@ -26,7 +26,9 @@ export async function* chunksOfStream(run: AddRun, pieces: AsyncIterable<Uint8Ar
         pieceOffset += part.byteLength
 
         if (buffer.freeBytes === 0) {
-          yield buffer.fullChunk()
+          const chunk = buffer.fullChunk()
+          await run.hashAhead(chunk.memory)
+          yield chunk
           buffer.clear()
         }
       }

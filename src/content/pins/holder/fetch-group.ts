@@ -6,7 +6,7 @@
 import type { CID } from 'multiformats/cid'
 import { logged } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
-import type { FetchSession } from '../../../core/ports.ts'
+import type { DagOptions, FetchSession } from '../../../core/ports.ts'
 import type { Context } from '../context.ts'
 import { bytesOf, compareManifests, readManifest } from '../groups/manifest.ts'
 import { isOfPin, type Pin } from '../pin.ts'
@@ -14,6 +14,7 @@ import type { Entry } from '../ports.ts'
 import type { Reservation } from '../room.ts'
 import { type Attempt, largerThanStated } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
+import { FreshSkips } from './fresh-skips.ts'
 import { GroupProgress } from './group-progress.ts'
 import { claimDisk, releaseDroppedBlocks, reserveForGroup } from './group-space.ts'
 
@@ -50,9 +51,10 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   // Fetch them, and record the revision as complete.
   const missing = [...absent, ...lost]
   progress.start({ reservation, manifestBytes: session.report().bytes, missingBytes: bytesOf(missing) })
-  const options = { copiesReferences, signal: progress.signal }
+  const fresh = new FreshSkips(store, attempt)
+  const options = { copiesReferences, isVerified: fresh.isVerified, signal: progress.signal }
   await fetchBlocks(deps, replica, { session, root, missing, here }, options)
-  await completeGroup(deps, attempt, { root, pin, reservation })
+  await completeGroup(deps, attempt, { root, pin, reservation, fresh })
 }
 
 /** Fetches the `missing` blocks and verifies those that are `here`. After a failure it keeps what has arrived. */
@@ -60,7 +62,7 @@ async function fetchBlocks(
   { holdings, log }: Context,
   replica: Replica,
   { session, root, missing, here }: { session: FetchSession; root: CID; missing: Entry[]; here: Entry[] },
-  options: { copiesReferences: boolean; signal: AbortSignal },
+  options: DagOptions & { signal: AbortSignal },
 ): Promise<void> {
   const cidsOf = (entries: readonly Entry[]): CID[] => entries.map(({ cid }) => cid)
 
@@ -76,7 +78,7 @@ async function fetchBlocks(
 async function completeGroup(
   { holdings, room }: Context,
   attempt: Attempt,
-  { root, pin, reservation }: { root: CID; pin: Pin; reservation: Reservation },
+  { root, pin, reservation, fresh }: { root: CID; pin: Pin; reservation: Reservation; fresh: FreshSkips },
 ): Promise<void> {
   const { replica } = attempt
   const isAlreadyComplete = replica.isHeld && root.equals(replica.cid) && !holdings.hasPartial(replica)
@@ -85,8 +87,8 @@ async function completeGroup(
     return
   }
 
-  // Without an earlier verified manifest, every block counted as added, and so was fetched or reread.
-  const wasReadInFull = !replica.verified
+  // Without an earlier verified manifest, every block counted as added, and so was fetched, reread or fresh.
+  const wasReadInFull = !replica.verified && !fresh.wereTaken
   await holdings.complete(replica, pin)
   reservation.keep()
 

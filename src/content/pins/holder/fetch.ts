@@ -11,6 +11,7 @@ import { PinsError } from '../errors.ts'
 import { randomDescent } from '../sampling.ts'
 import { type Attempt, largerThanStated } from './attempt.ts'
 import { noRoom } from './decide.ts'
+import { FreshSkips } from './fresh-skips.ts'
 import { newBytesOf } from './pin-space.ts'
 
 export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
@@ -52,6 +53,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   // `shortcuts` lets the fetch skip DAGs that were recently found complete. With `isHeld`, they must be verified too.
   const skipsOnlyVerified = wasIncompleteAtStart
   using shortcuts = store.whole?.shortcuts({ isHeld: skipsOnlyVerified })
+  const fresh = new FreshSkips(store, attempt)
 
   try {
     // Check one random block: that reveals widespread corruption, and reading every replica in full would take too
@@ -59,7 +61,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
     if (replica.isHeld) await randomDescent(deps, cid, (block) => session.get(block, options))
 
     // Received blocks are verified on arrival. `rereads` also verifies the blocks that were already here.
-    await session.fetchDag(cid, { ...options, rereads: wasIncompleteAtStart, shortcuts })
+    await session.fetchDag(cid, { ...options, rereads: wasIncompleteAtStart, isVerified: fresh.isVerified, shortcuts })
 
     // If a block of a complete replica turned out to be missing, others may be corrupt, so verify them all.
     const hasBecomeIncomplete = !wasIncompleteAtStart && !replica.isHeld
@@ -74,7 +76,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
 
   // A replica that was incomplete at any point is still marked so, and one of the two fetches above has reread it.
   const wasEverIncomplete = !replica.isHeld
-  const hasRereadSkippedParts = wasIncompleteAtStart && shortcuts?.wereTaken
+  const hasRereadSkippedParts = wasIncompleteAtStart && (shortcuts?.wereTaken || fresh.wereTaken)
   const wasReadInFull = wasEverIncomplete && !hasRereadSkippedParts
 
   await holdings.complete(replica)

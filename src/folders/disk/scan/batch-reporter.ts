@@ -39,7 +39,7 @@ export class BatchReporter {
 
   async report(changed: Inspected[], statAtMs: number, { signal }: Abortable): Promise<void> {
     const { store, index, mode, inspector, onDamaged } = this.#deps
-    using lease = store.lease('changes in a folder')
+    using lease = store.lease('changes in a folder', { isHeldNext: true })
     await using writer = store.writer(lease)
 
     const inUse = await mayChangeUnseen(inspector, changed, statAtMs)

@@ -227,7 +227,7 @@ async function putFile(
   await requireFileOrNothing(folderBeforeUpload, names)
 
   const { store } = folderBeforeUpload
-  using lease = store.lease('put into a folder')
+  using lease = store.lease('put into a folder', { isHeldNext: true })
   await using writer = store.writer(lease)
   // Use the same profile as directory scans. With another one, equal files would get different CIDs and conflict.
   const adding = addStream({ writer }, content, { profile: defaultProfile, signal })
