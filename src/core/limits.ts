@@ -66,6 +66,8 @@ export const limits = {
 
   /** Blocks that are requested in advance when a file is read in order. */
   readAheadBlocks: 8,
+  /** Bytes in flight on one stream: enough for 1 Gbit/s at 30 ms. A paused reader may still receive this much. */
+  streamWindowBytes: 4 * MiB,
   /**
    * Files read or written at the same time. This hides the disk's latency, and is far below the limit on open files.
    */

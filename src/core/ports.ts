@@ -45,6 +45,8 @@ export interface Using extends Abortable {
    * NO_PROVIDERS, and `fetchAll` skips it.
    */
   skipsLacking?: boolean | undefined
+  /** A fetch reports here how many more bytes than usual the caller may request ahead, to fill a long link. */
+  onExtraBytes?: ((bytes: number) => void) | undefined
 }
 
 /** A source of verified blocks: a store, or a fetch session that also asks other peers. */
@@ -281,6 +283,8 @@ export interface Channel {
    * budget for unread data. For applications, whose readers may pause for any time.
    */
   followReader?(): void
+  /** Lets the other side send this many bytes ahead beyond `limits.streamWindowBytes`. The caller has the memory. */
+  widenWindow?(extraBytes: number): void
   /** Drops the stream; pending reads and writes reject with the reason. */
   abort(reason: Error): void
 }
@@ -315,6 +319,8 @@ export interface Network {
   open(peer: PeerId | PeerInfo, protocols: string[], options?: Abortable): Promise<Channel>
   /** Counts the streams of a protocol that this peer has opened to `peer` and that are not yet closed on both sides. */
   openStreams?(peer: PeerId, protocol: string): number
+  /** The remote end of the system's socket to a peer, if the best connection is plain TCP. */
+  tcpEndpointOf?(peer: PeerId): { host: string; port: number } | undefined
   /** Serves a protocol; the stream is aborted if the handler throws. Returns a function that stops serving. */
   handle(
     protocol: string,

@@ -4,15 +4,16 @@
 import { type Abortable, linkedController } from '../../base/abort.ts'
 
 export class Lanes implements AsyncDisposable {
-  readonly #laneCount: number
+  /** May be changed while tasks run. */
+  laneCount: number
   readonly #controller: AbortController
   readonly #detach: () => void
-  #runningCount = 0
+  #busyLanes = 0
   #wake: (() => void) | undefined
 
   constructor(laneCount: number, { signal }: Abortable) {
     const { controller, detach } = linkedController(signal)
-    this.#laneCount = laneCount
+    this.laneCount = laneCount
     this.#controller = controller
     this.#detach = detach
   }
@@ -22,30 +23,32 @@ export class Lanes implements AsyncDisposable {
     return this.#controller.signal
   }
 
-  /** Starts the task when a lane is free. Throws if the work has failed or was cancelled before. */
-  async start(task: () => Promise<void>): Promise<void> {
-    while (this.#runningCount >= this.#laneCount) await this.#nextTaskEnd()
+  /**
+   * Starts the task when `width` lanes are free, or all of them. Throws if the work has failed or was cancelled before.
+   */
+  async start(task: () => Promise<void>, { width = 1 } = {}): Promise<void> {
+    while (this.#busyLanes > 0 && this.#busyLanes + width > this.laneCount) await this.#nextTaskEnd()
     this.signal.throwIfAborted()
 
-    this.#runningCount++
+    this.#busyLanes += width
     task()
       .catch((error) => this.#controller.abort(error))
       .finally(() => {
-        this.#runningCount--
+        this.#busyLanes -= width
         this.#wake?.()
       })
   }
 
   /** Waits until no task runs. Throws the first failure. */
   async idle(): Promise<void> {
-    while (this.#runningCount > 0) await this.#nextTaskEnd()
+    while (this.#busyLanes > 0) await this.#nextTaskEnd()
     this.signal.throwIfAborted()
   }
 
   /** Cancels the running tasks, and waits until they have ended. */
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#runningCount > 0) this.#controller.abort(new DOMException('the operation ended early', 'AbortError'))
-    while (this.#runningCount > 0) await this.#nextTaskEnd()
+    if (this.#busyLanes > 0) this.#controller.abort(new DOMException('the operation ended early', 'AbortError'))
+    while (this.#busyLanes > 0) await this.#nextTaskEnd()
     this.#detach()
   }
 

@@ -131,6 +131,7 @@ class DecryptingSession implements FetchSession {
     const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
     signal?.throwIfAborted()
+    options.onExtraBytes?.(this.#sealedSession.extraBytes)
 
     const here = await readLocalBlock({ store: this.#store, writer: this.#plainWriter }, cid, signal, { isKept })
     if (here) return await work(here)
@@ -144,9 +145,7 @@ class DecryptingSession implements FetchSession {
     const onArrival = (block: Block): void => {
       if (hasReturned) return
 
-      block.memory?.hold()
-      const working = work(block).finally(() => block.memory?.release())
-      outcome.resolve(working)
+      outcome.resolve(this.#sealedSession.workOn(block, work))
     }
 
     this.#requests.want(cid, onArrival, { isKept, onLacking }, outcome.reject)

@@ -82,6 +82,7 @@ export class BlocksSupplier implements Supplier {
 
   async #receive(): Promise<void> {
     const pull = async (options: Abortable) => {
+      this.#channel.widenWindow?.(this.#events.extraWindowBytes?.() ?? 0)
       const pieces = await this.#channel.read(options)
       for (const { byteLength } of pieces ?? []) this.#events.onBytes?.(byteLength)
       return pieces

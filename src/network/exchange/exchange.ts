@@ -136,6 +136,9 @@ export class Exchange implements Fetcher, AsyncDisposable {
           throw new ExchangeError('CLOSED', 'a storage machine exchanges only encrypted blocks')
         return await this.#connector.connect(provider, this.#countingReceivedBytes(events), connectOptions)
       },
+      windows: this.#deps.windows,
+      mayWiden: (peer: PeerId) => members().some((member) => member.peer === peer),
+      pingMsOf: (peer: PeerId) => network.connected().find((connected) => connected.peer === peer)?.latencyMs,
       pacing,
       siblings: this.#siblings,
       clock,

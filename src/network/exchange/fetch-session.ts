@@ -33,6 +33,7 @@ import { Arrivals, type Awaiting, type Listener } from './arrivals.ts'
 import type { SearchContext } from './discovery.ts'
 import { ExchangeError } from './errors.ts'
 import { fetchDags } from './fetch-dags.ts'
+import { LinkMeter, type LinkMeterDeps } from './link-meter.ts'
 import { readLocalBlock } from './local.ts'
 import type { Pace, Pacing } from './pacing.ts'
 import { RequestSender } from './request-sender.ts'
@@ -44,7 +45,7 @@ import { Suppliers } from './suppliers.ts'
 import { FetchTally } from './tally.ts'
 import { Wants } from './wants.ts'
 
-export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'signal' | 'onPause'> {
+export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'signal' | 'onPause'>, LinkMeterDeps {
   store: BlockStore
   writer: BlockWriter
   linksOf: LinksOf
@@ -78,6 +79,8 @@ export class Session implements FetchSession {
   readonly #rejectOnFailure = new Set<(reason: unknown) => void>()
   /** The search for providers. Undefined until the first block has to be requested. */
   #searching: Promise<void> | undefined
+  /** The blocks that callers of `use` are working on. */
+  #blocksInUse = 0
   #cancelCheck: (() => void) | undefined
   readonly #requests: RequestSender
   readonly #stalls: StallTracker
@@ -140,6 +143,11 @@ export class Session implements FetchSession {
     return this.#tally.report()
   }
 
+  /** The bytes that long links currently add to this fetch's windows. */
+  get extraBytes(): number {
+    return this.#deps.windows.takenBy(this)
+  }
+
   async get(cid: CID, { signal, isPassing }: Abortable & Passing = {}): Promise<Block> {
     requireKnownHash(cid)
     signal?.throwIfAborted()
@@ -153,6 +161,7 @@ export class Session implements FetchSession {
     const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
     signal?.throwIfAborted()
+    options.onExtraBytes?.(this.extraBytes)
 
     const local = await readLocalBlock(this.#deps, cid, signal, { isKept })
     if (local) return await work(local)
@@ -166,14 +175,22 @@ export class Session implements FetchSession {
     }
     const begin = (block: Block) => {
       if (isSkipped || signal?.aborted) return
-      block.memory?.hold()
-      const working = work(block).finally(() => block.memory?.release())
-      resolve(working)
+      resolve(this.workOn(block, work))
     }
 
     const onWithheld = () => reject(withheld(cid))
     this.want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined, onWithheld })
     await this.until(promise, signal)
+  }
+
+  /** Keeps an arriving block's buffer, and the fetch's extra bytes, until `work` ends. */
+  workOn(block: Block, work: (block: Block) => Promise<void>): Promise<void> {
+    block.memory?.hold()
+    this.#blocksInUse++
+    return work(block).finally(() => {
+      this.#blocksInUse--
+      block.memory?.release()
+    })
   }
 
   fetchDag(root: CID, options: DagOptions = {}): Promise<void> {
@@ -383,6 +400,7 @@ export class Session implements FetchSession {
       onPresence: (answers) => window && this.#onPresence(window, answers),
       // Only raw blocks use reusable buffers, because the links decoded from other blocks point into their bytes.
       lend: (cid, sizeBytes) => (cid.code === codecs.raw ? this.#deps.writer.lend?.(sizeBytes) : undefined),
+      extraWindowBytes: () => window?.link.extraBytes ?? 0,
       onBytes: (bytes) => window && this.#onBytes(window, bytes),
       onNoise: () => this.#stalls.discardPartialBlock(provider.peer),
       onPause: this.#onPause,
@@ -392,7 +410,8 @@ export class Session implements FetchSession {
     const supplier = await this.#deps.connect(provider, events, { signal })
     if (signal.aborted) return supplier.close()
 
-    window = new SupplierWindow(supplier, this.#deps.clock.monotonicMs())
+    const link = new LinkMeter(this.#deps, supplier.peer, this)
+    window = new SupplierWindow(supplier, link, this.#deps.clock.monotonicMs())
     this.#suppliers.add(window)
     this.#requests.sendTo(window)
   }
@@ -403,11 +422,18 @@ export class Session implements FetchSession {
       this.#suppliers.tick()
       this.#deps.siblings.review(this.#asSibling)
       this.#checkProgress()
+      this.#releaseIfIdle()
 
       // Flush on every tick, so that a crash loses only about a second of transfer, however slow the link.
       void this.#asSibling.unflushed.advance()
       if (!this.#stop.signal.aborted) this.#watch()
     })
+  }
+
+  /** A fetch that neither awaits nor holds a block leaves its extra bytes to others. */
+  #releaseIfIdle(): void {
+    if (this.#wants.size > 0 || this.#blocksInUse > 0) return
+    for (const { link } of this.#suppliers.lines) link.release()
   }
 
   /** Reports or fails a fetch that makes no progress. Time in which none can be expected does not count. */
@@ -448,6 +474,7 @@ export class Session implements FetchSession {
 
   #closeSupplier(window: SupplierWindow): void {
     this.#pace.withdraw(window.askedBytes)
+    window.link.release()
     window.supplier.close()
   }
 }

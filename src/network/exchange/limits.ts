@@ -120,6 +120,13 @@ export const exchangeLimits = {
   fetchWindowBlocks: 1_024,
   /** Outstanding bytes of a fetch over all its suppliers. It may have to hold that much in memory. */
   fetchBytesMax: 24 * MiB,
+  /** The least round-trip time at which windows are widened. Below it, the ordinary ones carry over 1 Gbit/s. */
+  longLinkMs: 25,
+  /**
+   * The bytes that long links may add to the ordinary windows (extra-window.ts). With `fetchBytesMax`, a fetch has 48
+   * MiB. One peer's part keeps a stream that is not read below the backlog at which its whole connection pauses.
+   */
+  extraBytesMax: { all: 64 * MiB, perFetch: 24 * MiB, perPeer: 16 * MiB },
   /**
    * Incoming Bitswap streams per connection. High, because other implementations open one per message; the memory
    * budget slows them down first.

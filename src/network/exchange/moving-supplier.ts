@@ -119,6 +119,7 @@ export class MovingSupplier implements Supplier {
         this.#events.onReferrals?.(referrals)
       },
       lend: (cid, sizeBytes) => this.#events.lend?.(cid, sizeBytes),
+      extraWindowBytes: () => this.#events.extraWindowBytes?.() ?? 0,
       onBytes: (bytes) => {
         if (isCurrent()) this.#events.onBytes?.(bytes)
       },

@@ -47,6 +47,9 @@ export function sessionWith(
       const channel = await supplier.open(connecting)
       return new BlocksSupplier(new ThrottledChannel(channel, throttles), observed(events))
     },
+    windows: throttles.windows,
+    // The user has chosen this supplier, and nobody else is asked.
+    mayWiden: () => true,
     pacing: new Pacing({ download: throttles.download, clock }, { bytesPerSecond: undefined }),
     siblings: new Siblings(),
     isLackFinal: true,

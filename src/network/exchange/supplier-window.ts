@@ -1,9 +1,10 @@
 // The request window of one supplier: how many bytes a fetch may have outstanding at that peer. It grows while the
 // supplier delivers, and is capped so that all suppliers together stay within the fetch's memory limit. Block sizes are
-// not known in advance, so they are estimated from the blocks received so far.
+// not known in advance, so they are estimated from the blocks received so far. A long link adds extra bytes.
 import type { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
 import { exchangeLimits } from './limits.ts'
+import type { LinkMeter } from './link-meter.ts'
 import type { Supplier } from './supplier.ts'
 
 const firstWindowBytes = 2 * 1024 * 1024
@@ -16,6 +17,7 @@ const lateBlocks = { most: 2, offsetBy: 50 }
 
 export class SupplierWindow {
   readonly supplier: Supplier
+  readonly link: LinkMeter
   /** Monotonic time of the last answer or substantial part of one, or of the first request after a pause. */
   lastAnswerMs: number
   /** True once the supplier has lacked a block. It then no longer counts toward `fetchPeersMax`, so more are dialed. */
@@ -33,14 +35,16 @@ export class SupplierWindow {
   #askedBytes = 0
   #lateBlocks = 0
 
-  constructor(supplier: Supplier, nowMs: number) {
+  constructor(supplier: Supplier, link: LinkMeter, nowMs: number) {
+    this.link = link
     this.supplier = supplier
     this.lastAnswerMs = nowMs
   }
 
   /** How many more blocks to request; 0 until a quarter of the window is free. */
   room(outstandingCount: number, supplierCount: number): number {
-    const windowBytes = Math.min(this.#windowBytes, exchangeLimits.fetchBytesMax / supplierCount)
+    const ordinaryBytes = Math.min(this.#windowBytes, exchangeLimits.fetchBytesMax / supplierCount)
+    const windowBytes = ordinaryBytes + this.link.extraBytes
     const fittingBlocks = Math.floor(windowBytes / this.#guessBytes)
     const blocksMax = Math.max(1, Math.min(exchangeLimits.fetchWindowBlocks, fittingBlocks))
     const freeBlocks = blocksMax - outstandingCount
@@ -81,6 +85,7 @@ export class SupplierWindow {
   /** Requests blocks, and returns their estimated size. */
   ask(cids: CID[], sizeOf?: (cid: CID) => number | undefined): number {
     const guessedBytes = cids.reduce((sum, cid) => sum + (sizeOf?.(cid) ?? this.#guessBytes), 0)
+    this.link.asked(this.#unansweredCount)
     this.#unansweredCount += cids.length
     this.#askedBytes += guessedBytes
     this.supplier.ask(cids)
@@ -90,6 +95,7 @@ export class SupplierWindow {
   /** Records one answer, and returns its estimated size: the mean of the outstanding requests. */
   answered(): number {
     const guessedBytes = this.#askedBytes / Math.max(1, this.#unansweredCount)
+    this.link.answered()
     this.#unansweredCount--
     this.#askedBytes -= guessedBytes
     return guessedBytes
@@ -112,6 +118,8 @@ export class SupplierWindow {
     const lateChange = isFirst ? -1 / lateBlocks.offsetBy : 1
     this.#lateBlocks = Math.max(0, this.#lateBlocks + lateChange)
     this.#hasDelivered = true
+
+    this.link.received(sizeBytes)
 
     // The estimate is a moving average.
     this.#guessBytes += (Math.max(sizeBytes, 512) - this.#guessBytes) / 8

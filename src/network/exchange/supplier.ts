@@ -29,6 +29,8 @@ export interface SupplierEvents {
   onPresence?(answers: Presence[]): void
   /** Provides a reusable buffer for an incoming block. Without one, a new buffer is allocated. */
   lend?(cid: CID, sizeBytes: number): LentMemory | undefined
+  /** By how many bytes the stream's receive window should now exceed the ordinary one. */
+  extraWindowBytes?(): number
   /** Part of an answer has arrived. */
   onBytes?(bytes: number): void
   /** The received bytes were not an answer, but an unrequested or corrupt block. */

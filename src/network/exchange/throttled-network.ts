@@ -11,10 +11,13 @@ import { delegating } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Network } from '../../core/ports.ts'
 import { Throttle } from './throttle.ts'
+import { WindowBudget } from './window-budget.ts'
 
+/** The limits that all block traffic of a peer shares. */
 export interface Throttles {
   upload: Throttle
   download: Throttle
+  windows: WindowBudget
 }
 
 export function throttledNetwork(network: Network, throttles: Throttles): Network {
@@ -107,6 +110,10 @@ export class ThrottledChannel implements Channel {
     await this.#channel.close(options)
   }
 
+  widenWindow(extraBytes: number): void {
+    this.#channel.widenWindow?.(extraBytes)
+  }
+
   abort(reason: Error): void {
     this.#backlog?.aborted.abort(reason)
     this.#backlog = undefined
@@ -160,8 +167,11 @@ function sizeOf(pieces: Uint8Array[]): number {
 }
 
 /** The rates are in bytes per second; 0 or undefined is no limit. */
-export function newThrottles(clock: Clock, rates: Partial<Record<keyof Throttles, number | undefined>>): Throttles {
-  const throttles = { upload: new Throttle({ clock }), download: new Throttle({ clock }) }
+export function newThrottles(
+  clock: Clock,
+  rates: { upload?: number | undefined; download?: number | undefined },
+): Throttles {
+  const throttles = { upload: new Throttle({ clock }), download: new Throttle({ clock }), windows: new WindowBudget() }
   throttles.upload.limit(rates.upload)
   throttles.download.limit(rates.download)
   return throttles

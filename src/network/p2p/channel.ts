@@ -68,6 +68,7 @@ export class StreamChannel implements Channel {
   /** Set only for an application's stream (see `followReader`): all such open channels of this connection. */
   #applicationChannels: Set<StreamChannel> | undefined
   #receivedBytes = 0
+  #extraWindowBytes = 0
 
   /** Attaches to the stream synchronously, so that no bytes are lost, whether they arrived earlier or arrive later. */
   constructor(
@@ -163,6 +164,16 @@ export class StreamChannel implements Channel {
     applicationChannelsOf.set(owner, this.#applicationChannels)
 
     if (this.#stream.status === 'open') this.#applicationChannels.add(this)
+  }
+
+  widenWindow(extraBytes: number): void {
+    if (extraBytes === this.#extraWindowBytes || this.#applicationChannels) return
+    this.#extraWindowBytes = extraBytes
+
+    // A paused stream must be able to buffer all that it was ever granted, or it is reset.
+    const windowBytes = limits.streamWindowBytes + extraBytes
+    this.#stream.maxReadBufferLength = Math.max(this.#stream.maxReadBufferLength, 2 * windowBytes)
+    this.#setWindow(windowBytes)
   }
 
   abort(reason: Error): void {
@@ -264,8 +275,12 @@ export class StreamChannel implements Channel {
       unreadBytes: waitingBytes(this),
       receivedBytes: this.#receivedBytes,
     })
+    this.#setWindow(windowBytes)
+  }
+
+  #setWindow(bytes: number): void {
     try {
-      setWindow(this.#stream, windowBytes)
+      setWindow(this.#stream, bytes)
     } catch {
       // The update cannot be sent because the connection is closing, which the next read reports.
     }

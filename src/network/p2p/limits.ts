@@ -12,8 +12,6 @@ export const networkLimits = {
   /** Bytes read from a socket before they are decrypted. More would not fit in the processor's cache. */
   socketReadBytesMax: 512 * KiB,
 
-  /** Bytes in flight on one stream: enough for 1 Gbit/s at 30 ms. A paused reader may still receive this much. */
-  streamWindowBytes: 4 * MiB,
   /** The smallest window update that is sent. A stream's window is at least 256 KiB. */
   streamUpdateBytesMin: 16 * KiB,
   /**

@@ -76,3 +76,24 @@ test('slots are never overdrawn, and all requests are served in order', async ()
     }),
   )
 })
+
+test('a wide task takes several lanes, or runs alone, and lanes can be added', async () => {
+  await using lanes = new Lanes(4, {})
+  let running = 0
+  const mostWith = async (width: number) => {
+    let most = 0
+    const task = async () => {
+      most = Math.max(most, ++running)
+      await new Promise(setImmediate)
+      running--
+    }
+    for (let index = 0; index < 10; index++) await lanes.start(task, { width })
+    await lanes.idle()
+    return most
+  }
+
+  assert.equal(await mostWith(2), 2)
+  assert.equal(await mostWith(9), 1)
+  lanes.laneCount = 8
+  assert.equal(await mostWith(2), 4)
+})

@@ -1,6 +1,5 @@
 // Fills a file with content whose blocks arrive in any order. Each block is written as soon as it arrives.
 import type { CID } from 'multiformats/cid'
-import { Slots } from '../../../base/slots.ts'
 import { type Block, codecs } from '../../../core/block.ts'
 import type { BlockReader, Using } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
@@ -8,6 +7,9 @@ import { Lanes } from '../lanes.ts'
 import { fileIoLimits } from '../limits.ts'
 import { fileOf, type Leaf, leavesOf } from '../read/read.ts'
 import type { NewFile } from './new-file.ts'
+
+/** A leaf takes one lane for each such part of its size, so the lanes limit both the leaves and the bytes in flight. */
+const laneBytes = fileIoLimits.fileBytesInFlightMax / fileIoLimits.leavesInFlightMax
 
 export interface FillOptions extends Using {
   /** Called for each leaf once it is in the file. */
@@ -27,9 +29,13 @@ export async function fillFrom(
   await using lanes = new Lanes(fileIoLimits.leavesInFlightMax, options)
   const { signal } = lanes
 
+  const onExtraBytes = (bytes: number): void => {
+    lanes.laneCount = fileIoLimits.leavesInFlightMax + Math.floor(bytes / laneBytes)
+  }
+
   // `reader.use`, if there is one, can pass a block on without storing it.
   const withBlock = async (cid: CID, work: (block: Block) => Promise<void>) => {
-    if (reader.use) await reader.use(cid, work, { signal, isKept, skipsLacking })
+    if (reader.use) await reader.use(cid, work, { signal, isKept, skipsLacking, onExtraBytes })
     else await work(await reader.get(cid, { signal }))
   }
 
@@ -46,10 +52,9 @@ export async function fillFrom(
     file.sizeBytes = fileOf(rootBlock).sizeBytes
   }
 
-  const bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
   for await (const leaf of leavesOf(reader, root, { skipRaw: true, signal })) {
-    const giveBack = await bytesInFlight.take(leaf.length)
-    await lanes.start(() => writeLeaf(leaf).finally(giveBack))
+    const width = Math.max(1, Math.ceil(leaf.length / laneBytes))
+    await lanes.start(() => writeLeaf(leaf), { width })
   }
   await lanes.idle()
 }

@@ -36,7 +36,7 @@ export class LeanReader implements BlockReader {
   }
 
   /** Calls `work` with a leaf, without storing it. */
-  async use(cid: CID, work: (block: Block) => Promise<void>, { signal }: Using = {}): Promise<void> {
+  async use(cid: CID, work: (block: Block) => Promise<void>, { signal, onExtraBytes }: Using = {}): Promise<void> {
     const { state, store } = this.#deps
     const local = await readLocal(store, cid, { signal })
     if (local) return await work(local)
@@ -48,7 +48,7 @@ export class LeanReader implements BlockReader {
     }
 
     try {
-      if (state.reader.use) await state.reader.use(cid, onBlock, { signal, isKept: false })
+      if (state.reader.use) await state.reader.use(cid, onBlock, { signal, isKept: false, onExtraBytes })
       else await onBlock(await state.reader.get(cid, { signal }))
     } catch (error) {
       if (!hasArrived && !signal?.aborted) this.lacking ??= cid

@@ -10,6 +10,7 @@
 
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
+import { limits } from '../../../core/limits.ts'
 import { networkLimits } from '../limits.ts'
 import { FrameParts } from './frame-parts.ts'
 import { decodeFramesWith, type FramedStream, onNewStream, roundTripsOf } from './internals.ts'
@@ -19,8 +20,8 @@ const leastRoundTripMs = 10
 // Keep the read buffer larger than the window. Otherwise a fast sender could overflow the buffer of a paused reader,
 // which resets the stream.
 const windows = {
-  maxStreamWindowSize: networkLimits.streamWindowBytes,
-  maxReadBufferLength: 2 * networkLimits.streamWindowBytes,
+  maxStreamWindowSize: limits.streamWindowBytes,
+  maxReadBufferLength: 2 * limits.streamWindowBytes,
 }
 
 /** The frame type of a window update in the yamux specification. */

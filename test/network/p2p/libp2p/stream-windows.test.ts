@@ -7,8 +7,11 @@ import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface
 import { defaultLogger } from '@libp2p/logger'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
+import { systemClock } from '../../../../src/base/clock.ts'
+import { limits } from '../../../../src/core/limits.ts'
+import type { PeerId } from '../../../../src/core/peer.ts'
+import { StreamChannel } from '../../../../src/network/p2p/channel.ts'
 import { yamuxWithWindows } from '../../../../src/network/p2p/libp2p/stream-windows.ts'
-import { networkLimits } from '../../../../src/network/p2p/limits.ts'
 
 const [dataType, windowType] = [0, 1]
 const firstWindowBytes = 256 * 1024
@@ -52,7 +55,7 @@ async function windowAfter(rounds: number, everyMs: number, setNow: (ms: number)
 test("a stream's window grows while it is used up quickly, up to a limit", async (t) => {
   t.mock.timers.enable({ apis: ['Date'] })
   const setNow = (ms: number) => t.mock.timers.setTime(ms)
-  assert.equal(await windowAfter(10, 20, setNow), networkLimits.streamWindowBytes)
+  assert.equal(await windowAfter(10, 20, setNow), limits.streamWindowBytes)
   t.mock.timers.reset()
   t.mock.timers.enable({ apis: ['Date'] })
   assert.equal(await windowAfter(10, 1_000, setNow), firstWindowBytes)
@@ -93,4 +96,20 @@ test('a sender of small pieces can send more than one window in total', async ()
   for (let piece = 0; piece < pieces; piece++) if (!here.send(new Uint8Array(1_024))) await once(here, 'drain')
   await all.promise
   assert.equal(takenBytes, pieces * 1_024)
+})
+
+test('a widened stream takes its whole window while nobody reads, even if it is narrowed meanwhile', async () => {
+  const { here, there } = await openStream()
+  const [reader, writer] = [here, there].map((end) => new StreamChannel(end, 'peer' as PeerId, { clock: systemClock }))
+  const extraBytes = 3 * limits.streamWindowBytes
+  const sent = new Uint8Array(limits.streamWindowBytes + extraBytes)
+
+  reader!.widenWindow(extraBytes)
+  reader!.widenWindow(0)
+  await writer!.write([sent])
+  while (reader!.unreadBytes + here.readBufferLength < sent.byteLength && here.status === 'open')
+    await new Promise(setImmediate)
+
+  assert.equal(here.status, 'open')
+  reader!.abort(new Error('done'))
 })
