@@ -13,7 +13,7 @@ import type { Log } from '../../base/log.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Channel, Connected, HandlerOptions, Network } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import { bareAddress, parseAddress, peerOfAddress } from './addresses.ts'
+import { bareAddress, parseAddress, peerOfAddress, tcpEndpoint } from './addresses.ts'
 import { StreamChannel } from './channel.ts'
 import { Dialer } from './dialer.ts'
 import { NetError } from './errors.ts'
@@ -167,6 +167,11 @@ export class Libp2pNetwork implements Network {
   openStreams(peer: PeerId, protocol: string): number {
     const streams = this.#node.getConnections(libp2pPeerId(peer)).flatMap((connection) => connection.streams)
     return streams.filter((stream) => stream.direction === 'outbound' && stream.protocol === protocol).length
+  }
+
+  tcpEndpointOf(peer: PeerId): { host: string; port: number } | undefined {
+    const connection = this.#dialer.bestConnection(libp2pPeerId(peer))
+    return connection && tcpEndpoint(connection.remoteAddr)
   }
 
   async handle(

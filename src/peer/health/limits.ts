@@ -1,4 +1,5 @@
-// The thresholds above which `doctor` warns about this machine's clock and about late DHT announcements.
+// The thresholds above which `doctor` warns about this machine's clock, its TCP buffers and late DHT announcements.
+import { MiB } from '../../base/quantities.ts'
 
 export const healthLimits = {
   /**
@@ -6,6 +7,10 @@ export const healthLimits = {
    * delay, and a clock that was set by hand is no more accurate than this.
    */
   clockSkewMs: 30_000,
+  /** The size that `doctor` advises for a TCP buffer. It holds the widest window of a fetch, and the kernel's overhead. */
+  tcpBufferBytes: 32 * MiB,
+  /** A send buffer counts as a limit once a connection has waited for it this long. Every start waits a little. */
+  bufferWaitRoundTrips: 10,
 } as const
 
 export const healthTimes = {

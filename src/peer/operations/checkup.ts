@@ -2,6 +2,8 @@
 // the peer is running (`online`).
 import type { CheckResult } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { exchangeLimits } from '../../network/exchange/limits.ts'
+import { bufferChecks, linkFacts } from '../health/doctor/buffer-check.ts'
 import { certificateCheck } from '../health/doctor/certificate-check.ts'
 import { diagnose, type OnlineFacts } from '../health/doctor/doctor.ts'
 import { type RendezvousFacts, rendezvousCheck } from '../health/doctor/rendezvous-check.ts'
@@ -52,6 +54,8 @@ export async function* checkup(
   const rendezvous = rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline })
   if (rendezvous) yield rendezvous
 
+  yield* longLinkChecks(online)
+
   const { members, ledger, names, records, roots, isAlone } = online.components
   const hasNames = hasRecords(online.components) && ledger.roleOf(members.self) !== 'storage'
   if (hasNames) yield* await nameChecks({ names, records, roots, isAlone, clock }, options)
@@ -63,6 +67,16 @@ export async function* checkup(
     config.presence === 'sometimes' &&
     members.view().members.some(({ peer, sleeps }) => peer === members.self && !sleeps)
   yield presenceCheck(config.presence, { ...(await presenceFacts(store)), isIgnored: isPresenceIgnored })
+}
+
+async function* longLinkChecks({ host, components: { members }, machines }: Online): AsyncGenerator<CheckResult> {
+  for (const { peer, latencyMs = 0 } of host.network.connected()) {
+    if (latencyMs < exchangeLimits.longLinkMs || !members.member(peer)) continue
+
+    const endpoint = host.network.tcpEndpointOf?.(peer)
+    const facts = endpoint && (await linkFacts(endpoint, machines.names.get(peer) ?? peer))
+    if (facts) yield* bufferChecks(facts)
+  }
 }
 
 function rendezvousFacts({
