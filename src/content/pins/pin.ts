@@ -205,13 +205,28 @@ export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   return pin
 }
 
+/**
+ * The pins of the values that are still in memory. One write of a record is read by its summary, its index and its
+ * coordinator, which would each decode it. A record's value is never modified.
+ */
+const decodedValues = new WeakMap<Uint8Array, { key: string; pin: Pin }>()
+
+function pinOfValue(key: string, value: Uint8Array): Pin {
+  const decoded = decodedValues.get(value)
+  if (decoded?.key === key) return decoded.pin
+
+  const pin = decodePinOf(key, value)
+  decodedValues.set(value, { key, pin })
+  return pin
+}
+
 /** Merges a record's siblings into one pin, skipping invalid values. Undefined if there is no valid value. */
 export function pinOf({ key, siblings }: Pick<PinRecord, 'key' | 'siblings'>): Pin | undefined {
   let merged: Pin | undefined
   for (const { value } of siblings) {
     if (!value) continue
     try {
-      const pin = decodePinOf(key, value)
+      const pin = pinOfValue(key, value)
       merged = merged ? mergePins(merged, pin) : pin
     } catch {
       // The value has another format version, or is forged. This peer cannot act on it.

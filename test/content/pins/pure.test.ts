@@ -233,6 +233,18 @@ test('many concurrent pins of the same content merge into one pin that can be de
   )
 })
 
+test('a value is decoded once for all its readers, and is still refused under another key', () => {
+  const pinRequest = { id: 'w', by: 'A' as PeerId, copies: 2, offload: false, expiresMs: undefined }
+  const value = encodePin(withRequest(undefined, block, 5, pinRequest))
+  const read = (key: string) => pinOf({ key, siblings: [{ value }] })
+
+  const pins = new Set([read(pinKey(block)), read(pinKey(block)), read(pinKey(block))])
+  assert.deepEqual([...pins], [decodePin(value)])
+
+  const otherBlock = Block.of(codecs.raw, Uint8Array.of(2)).cid
+  assert.equal(read(pinKey(otherBlock)), undefined)
+})
+
 test('a pin survives encoding and decoding, and malformed bytes are refused', () => {
   fc.assert(fc.property(pinArb, (pin) => assert.deepEqual(decodePin(encodePin(pin)), pin)))
   fc.assert(
