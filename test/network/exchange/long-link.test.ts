@@ -1,24 +1,31 @@
 // A fetch widens its windows as far as a long link needs, within the budgets, and gives the bytes back.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import * as dagPb from '@ipld/dag-pb'
 import fc from 'fast-check'
+import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 import { sleep } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { MiB } from '../../../src/base/quantities.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
+import { fillFrom } from '../../../src/content/files/write/fill.ts'
+import type { NewFile } from '../../../src/content/files/write/new-file.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { limits } from '../../../src/core/limits.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
+import type { BlockReader, Channel } from '../../../src/core/ports.ts'
 import { discardingWriter } from '../../../src/network/exchange/exchange.ts'
 import { extraBytesAfter } from '../../../src/network/exchange/extra-window.ts'
 import { Session, type SessionDeps } from '../../../src/network/exchange/fetch-session.ts'
 import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
+import { MovingSupplier } from '../../../src/network/exchange/moving-supplier.ts'
 import { Pacing } from '../../../src/network/exchange/pacing.ts'
 import { Siblings } from '../../../src/network/exchange/siblings.ts'
 import type { SupplierEvents } from '../../../src/network/exchange/supplier.ts'
-import { newThrottles } from '../../../src/network/exchange/throttled-network.ts'
+import { newThrottles, ThrottledChannel } from '../../../src/network/exchange/throttled-network.ts'
 import { WindowBudget } from '../../../src/network/exchange/window-budget.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { dagOf } from './dags.ts'
@@ -182,3 +189,41 @@ for (const [name, link] of Object.entries(ordinaryLinks)) {
     await close()
   })
 }
+
+test("the extra bytes reach a supplier's stream", () => {
+  const widenings: number[] = []
+  const stream = {
+    widenWindow: (extraBytes: number) => widenings.push(extraBytes),
+    read: () => new Promise(() => {}),
+  }
+  const channel = new ThrottledChannel(stream as unknown as Channel, newThrottles(new VirtualClock(), {}))
+  const deps = { network: { onDirect: () => () => {} }, reopen: async () => channel }
+
+  new MovingSupplier(deps, channel, { onAnswer: () => {}, onGone: () => {}, extraWindowBytes: () => MiB })
+  assert.deepEqual(widenings, [MiB])
+})
+
+test('a file writer requests as many more leaves as the fetch allows', async () => {
+  const links = leaves.map(({ cid }) => ({ Hash: cid, Name: '', Tsize: MiB }))
+  const Data = new UnixFS({ type: 'file', blockSizes: leaves.map(() => BigInt(MiB)) }).marshal()
+  const fileRoot = Block.of(codecs.dagPb, dagPb.encode({ Data, Links: links }))
+
+  const mostRequestedWith = async (extraBytes: number) => {
+    let requested = 0
+    let most = 0
+    const reader: BlockReader = {
+      get: async () => fileRoot,
+      async use(_cid, _work, options) {
+        options?.onExtraBytes?.(extraBytes)
+        most = Math.max(most, ++requested)
+        await new Promise(setImmediate)
+        requested--
+      },
+    }
+    await fillFrom(reader, fileRoot.cid, { has: async () => false } as unknown as NewFile)
+    return most
+  }
+
+  assert.equal(await mostRequestedWith(0), 16)
+  assert.equal(await mostRequestedWith(10 * MiB), 26)
+})
