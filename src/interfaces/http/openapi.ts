@@ -1,5 +1,6 @@
 // Generates the API's OpenAPI document from the table of operations that the server also uses, so the two cannot
 // diverge. Client generators accept it unchanged, and the generated clients request JSON responses.
+import type { FastifyInstance } from 'fastify'
 import { listOperations, type Operation } from '../../api/operation.ts'
 import { operations } from '../../api/operations.ts'
 import { count, list, object, optional, type Schema, text, word } from '../../api/schema.ts'
@@ -37,6 +38,16 @@ const localApi = {
   routes: [...listOperations(operations), ...legacyRoutes],
   url: 'http://127.0.0.1:5101',
   description: 'The API of a running peer: loopback only, with a bearer token.',
+}
+
+/** Builds the document at the first request and keeps it, because every command asks for it to see if the peer runs. */
+export function serveOpenApi(app: FastifyInstance, version: string, api = localApi): void {
+  let document: Buffer | undefined
+
+  app.get('/api/v1/openapi.json', async (_request, reply) => {
+    document ??= Buffer.from(JSON.stringify(openApi(version, api)))
+    return reply.type('application/json; charset=utf-8').send(document)
+  })
 }
 
 /** An OpenAPI 3.1 document. */

@@ -22,7 +22,7 @@ import { legacyRoutes } from './legacy.ts'
 import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
 import { serveMetrics } from './metrics.ts'
-import { openApi } from './openapi.ts'
+import { serveOpenApi } from './openapi.ts'
 import { isOpen, type PageDeps, servePage } from './page.ts'
 import { serveReady } from './ready.ts'
 import { sendError } from './replies.ts'
@@ -104,7 +104,7 @@ function addRoutes(app: FastifyInstance, peer: Peer, options: ApiServerOptions &
   })
   serveMetrics(app, peer)
 
-  app.get('/api/v1/openapi.json', async () => openApi(version))
+  serveOpenApi(app, version)
   serveOperations(app, () => peer, [...listOperations(operations), ...legacyRoutes])
   serveEvents(app, () => peer)
   serveFiles(app, () => peer)

@@ -257,6 +257,15 @@ test('an unreachable peer gives NO_PEER', async () => {
   await assert.rejects(gone.gc(), { code: 'NO_PEER' })
 })
 
+test('the description is built once, however many commands ask whether the peer runs', async (t) => {
+  const stringify = t.mock.method(JSON, 'stringify')
+  const client = remotePeer({ address: server.address, token, pid: 0 })
+  for (let probe = 0; probe < 3; probe++) assert.equal(await client.answers(), true)
+
+  const documents = stringify.mock.calls.filter(({ arguments: [value] }) => value?.openapi)
+  assert.ok(documents.length <= 1, `${documents.length} times`)
+})
+
 test('the API describes itself', async () => {
   const { status, text } = await call('/api/v1/openapi.json', json, '', 'GET')
   assert.equal(status, 200)

@@ -18,7 +18,7 @@ import { httpLimits } from '../limits.ts'
 import { noSchemas } from '../listen.ts'
 import { Logins } from '../logins.ts'
 import { serveMetrics } from '../metrics.ts'
-import { openApi } from '../openapi.ts'
+import { serveOpenApi } from '../openapi.ts'
 import { serveReady } from '../ready.ts'
 import { sendError } from '../replies.ts'
 import { argumentsForKey, narrowed, notOffered, remoteRoutes } from './allowlist.ts'
@@ -46,7 +46,7 @@ export async function openRemoteApi(
 
   const description = 'The remote API of a cluster. The bearer token is the secret of an access key.'
   const described = { routes: remoteRoutes.map(narrowed), url: '/', description }
-  app.get('/api/v1/openapi.json', async () => openApi(version, described))
+  serveOpenApi(app, version, described)
 
   serveOperations(
     app,
