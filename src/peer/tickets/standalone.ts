@@ -3,7 +3,7 @@ import type { SendOptions, Sent, Uploaded, UploadOptions } from '../../api/ticke
 import type { Abortable } from '../../base/abort.ts'
 import { systemClock as clock } from '../../base/clock.ts'
 import { systemRandom as random } from '../../base/random.ts'
-import type { Scope } from '../../base/scope.ts'
+import { Scope } from '../../base/scope.ts'
 import type { PeerInfo } from '../../core/peer.ts'
 import { newThrottles } from '../../network/exchange/throttled-network.ts'
 import { type Outgoing, outgoingAt } from '../gate/outgoing.ts'
@@ -11,7 +11,7 @@ import { type Config, mergeConfig, readSettings } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
 import { clusterTables } from '../home/tables.ts'
 import { HubList } from '../node/hub-list.ts'
-import { openPeer } from '../operations/open.ts'
+import { openLockedHome } from '../operations/locked-home.ts'
 import { uploadFiles } from './guest/upload.ts'
 import { guestDepsOf } from './guest/visit.ts'
 import type { TicketTerms } from './owner/issue.ts'
@@ -61,10 +61,10 @@ async function readHome(
 ): Promise<{ outgoings: Map<string, Outgoing>; hubs: PeerInfo[] }> {
   if (await home.isMissing()) return { outgoings: await outgoingsAt({ home }, paths), hubs: [] }
 
-  await using peer = await openPeer({ home, online: false, doing: 'send', signal })
-  const { store } = peer.rpc.deps
+  await using scope = new Scope()
+  const { store, config } = await openLockedHome(scope, { home, doing: 'send', signal })
   const hubList = new HubList(store.table(clusterTables.members), 'private')
-  const hubs = hubList.all().filter((hub) => hubList.isWanted(hub, peer.settings.bootstrap))
+  const hubs = hubList.all().filter((hub) => hubList.isWanted(hub, config.bootstrap))
 
   return { outgoings: await outgoingsAt({ home, store }, paths), hubs }
 }
