@@ -1,21 +1,15 @@
-// Joins the program and the packages that it uses into one file, `dist/bundle/main.js`: reading over a thousand modules takes most of
+// Joins the program and the packages that it uses into `dist/bundle` (see bundle-parts.js): reading over a thousand modules takes most of
 // the time of a start. `npm install` and `npm pack` run this; without it the program runs from its source. Plain JavaScript, for
 // whatever Node.js runs npm.
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { stateOfSources } from '../src/cli/sources.js'
 import { common, root } from './bundle-options.js'
+import { bundleParts } from './bundle-parts.js'
 import { buildFuse } from './fuse.js'
 import { buildHyperDht } from './hyperdht.js'
 import { licensesOf } from './licenses.js'
 
 const outdir = `${root}/dist/bundle`
-
-// src/cli/joined.js calls this function.
-const asFunction = {
-  banner: { js: '(function (exports, require, module, __filename, __dirname, importMeta) { "use strict";' },
-  footer: { js: '})' },
-  define: { 'import.meta': 'importMeta' },
-}
 
 const stamp = `${outdir}/made-from`
 if (process.argv.includes('--if-stale') && existsSync(stamp) && readFileSync(stamp, 'utf8') === stateOfSources(root))
@@ -26,12 +20,14 @@ const esbuild = await import('esbuild').catch(() => undefined)
 // An installation without what only developers need goes without.
 if (esbuild) {
   const state = stateOfSources(root)
-  const inputs = []
+  const { parts, inputs } = await bundleParts(esbuild)
+  mkdirSync(outdir, { recursive: true })
+  for (const { name, text } of parts) writeFileSync(`${outdir}/${name}.js`, text)
+
   const build = async (options) => {
     const { metafile } = await esbuild.build({ ...common, outdir, ...options })
     inputs.push(...Object.keys(metafile.inputs))
   }
-  await build({ ...asFunction, format: 'cjs', entryPoints: [`${root}/src/cli/main.ts`] })
   // See module-url.js. This thread hashes only with SHA-256.
   const thread = { entryPoints: [`${root}/src/content/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
   await build({ ...thread, format: 'esm' })

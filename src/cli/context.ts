@@ -19,7 +19,6 @@ import { isTaken } from '../peer/home/lock.ts'
 import { version } from '../peer/home/version.ts'
 import { noPeer, remotePeer } from '../peer/http-client/remote-peer.ts'
 import { runningPeerOf } from '../peer/http-client/running-peer.ts'
-import { countBuffersAsHeap } from '../peer/node/heap.ts'
 import { loaded } from './loaded.ts'
 import { Output } from './output.ts'
 import { scratchHome } from './scratch-home.ts'
@@ -249,7 +248,7 @@ export class Context {
 
     await this.requireOwner()
     const { openPeer } = await import('../peer/operations/open.ts')
-    countBuffersAsHeap()
+    loaded()
 
     try {
       const home = this.#scratch?.home ?? this.home

@@ -1,39 +1,89 @@
 // Runs the bundle that tools/bundle.js has built, with V8's code cache from an earlier start. The compile cache of
 // Node.js has only the code that is compiled before a module runs. This cache also has the functions that are called
 // during startup, which saves a third of the startup time. Plain JavaScript, since it is loaded before everything else.
-import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { dirname } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { constants, Script } from 'node:vm'
 
-// An `import` would read every export of the module, and so load the lazy parts that are not needed here.
+// An `import` would read every export of these modules, and so load lazy parts that are not needed here.
+const { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } = process.getBuiltinModule('node:fs')
+const { createRequire } = process.getBuiltinModule('node:module')
+const { dirname, join } = process.getBuiltinModule('node:path')
+const { pathToFileURL } = process.getBuiltinModule('node:url')
+const { cachedDataVersionTag } = process.getBuiltinModule('node:v8')
+const { constants, Script } = process.getBuiltinModule('node:vm')
 const { crc32 } = process.getBuiltinModule('node:zlib')
 
 const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
 
 /**
- * Returns the bundle's exports and `keepCompiled`, which saves the code compiled so far to the file `cachePath`, unless
- * that file is valid already.
+ * Runs the bundle's main part, which loads the other parts when it needs them (see tools/bundle-parts.js). Returns its
+ * exports and `keepCompiled`, which saves the code compiled so far to files whose names start with `cachePath`.
  */
 export function runJoined(filename, cachePath) {
+  const main = compile(filename, cachePath)
+  const compiledParts = [main]
+  const offersOfParts = new Map()
+
+  const load = (name) => {
+    if (name === 'main') return exports
+    const part = compileFurther(name, main, cachePath)
+    compiledParts.push(part)
+    return run(part, fromPart)
+  }
+
+  // Returns the export `name` of the module at `path`, or without a name the whole module.
+  const fromPart = (part, path, name) => {
+    if (!offersOfParts.has(part)) offersOfParts.set(part, load(part).offers())
+    const module = offersOfParts.get(part)[path]()
+    return name ? module[name] : module
+  }
+
+  const keepCompiled = () => {
+    for (const part of compiledParts) part.keep()
+  }
+
+  const exports = run(main, fromPart)
+  return { ...exports, keepCompiled }
+}
+
+function compileFurther(name, main, cachePath) {
+  // V8 rejects code that was cached under other flags, so a command that has changed them needs another file.
+  const cacheName = cachedDataVersionTag() === main.flagsTag ? name : `${name}-tuned`
+  const part = compile(join(dirname(main.filename), `${name}.js`), cachePath && `${cachePath}-${cacheName}`)
+  if (part.buildLine !== main.buildLine)
+    throw new Error('potluck was upgraded or rebuilt while this command was running: run it again')
+
+  // Not every command calls `keepCompiled` after this.
+  process.once('exit', part.keep)
+  return part
+}
+
+/** `keep` writes the cache, unless it is valid already or V8's flags have changed since the compilation. */
+function compile(filename, cachePath) {
   const text = readFileSync(filename)
   const sourceChecksum = crc32(text)
   const cachedData = cachePath && readCache(sourceChecksum, cachePath)
   // esbuild escapes non-ASCII characters, so the file can be decoded as Latin-1, which is faster than UTF-8.
   const script = new Script(text.toString('latin1'), { filename, cachedData, importModuleDynamically })
+  const buildLine = text.toString('latin1', text.lastIndexOf('\n', -2) + 1)
 
-  // The bundle evaluates to a function that takes the arguments of a CommonJS module, followed by `import.meta`.
+  const flagsTag = cachedDataVersionTag()
+  let isCached = Boolean(cachedData) && !script.cachedDataRejected
+  const keep = () => {
+    if (!cachePath || isCached || cachedDataVersionTag() !== flagsTag) return
+    isCached = true
+    writeCache(script.createCachedData(), { sourceChecksum, cachePath })
+  }
+
+  return { filename, script, buildLine, flagsTag, keep }
+}
+
+/** A part evaluates to a function that takes the arguments of a CommonJS module, followed by `import.meta`. */
+function run({ filename, script }, fromPart) {
   const module = { exports: {} }
   const folder = dirname(filename)
-  const meta = { url: pathToFileURL(filename).href, filename, dirname: folder, resolve: import.meta.resolve }
+  const url = pathToFileURL(filename).href
+  const meta = { url, filename, dirname: folder, resolve: import.meta.resolve, fromPart }
   script.runInThisContext()(module.exports, createRequire(filename), module, filename, folder, meta)
-
-  const isCached = cachedData && !script.cachedDataRejected
-  const keepCompiled = () => {
-    if (cachePath && !isCached) writeCache(script.createCachedData(), { sourceChecksum, cachePath })
-  }
-  return { ...module.exports, keepCompiled }
+  return module.exports
 }
 
 // Returns the cached code if its checksum matches. V8 itself checks only the length of the source, so a cache file that

@@ -3,8 +3,11 @@
 // uses the newer runtime that was installed with potluck, or says what is missing. An installed package and an
 // unchanged checkout run the bundle from tools/bundle.js, which starts in half the time. A changed checkout runs from
 // source.
-import { existsSync, readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+
+// An `import` would read every export of a module, and so load its lazy parts. An old Node.js has no other way.
+const builtin = (name) => process.getBuiltinModule?.(name) ?? import(name)
+const { existsSync, readFileSync } = await builtin('node:fs')
+const { fileURLToPath } = await builtin('node:url')
 
 const root = new URL('../../', import.meta.url)
 const bundle = 'dist/bundle/main.js'
@@ -45,7 +48,7 @@ async function runInThisProcess() {
   if (needsRestart()) process.execve(process.execPath, [process.execPath, ...restartArgs], restartEnv)
   if (process.env.POTLUCK_LAUNCHED && hasParentChannel) endWithParent()
 
-  const { createRequire, enableCompileCache } = await import('node:module')
+  const { createRequire, enableCompileCache } = await builtin('node:module')
   const cacheDirectory = compileCacheDirectory()
   if (cacheDirectory) enableCompileCache(cacheDirectory)
 
@@ -163,9 +166,14 @@ async function load(cacheDirectory) {
   if (path !== bundle) return import(new URL(path, root).href)
 
   const { runJoined } = await import('./joined.js')
-  // A peer has a separate cache, so that other commands do not read compiled code that only a peer needs.
-  const cache = cacheDirectory && `${cacheDirectory}/${startsPeer ? 'peer' : 'command'}`
+  const cache = cacheDirectory && `${cacheDirectory}/${cacheName()}`
   return runJoined(fileURLToPath(new URL(bundle, root)), cache)
+}
+
+/** `start` and `send` run code that other commands do not need, so they have their own caches. A wrong guess only costs time. */
+function cacheName() {
+  if (startsPeer) return 'peer'
+  return process.argv.includes('send') ? 'send' : 'command'
 }
 
 /** The path of the module to run, relative to the package root. */

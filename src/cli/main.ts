@@ -1,15 +1,8 @@
-// The entry point of the CLI. It registers the commands of src/cli/commands, runs the chosen one, and turns a thrown
-// error into a message and an exit code.
+// The entry point of the CLI. It registers the commands of src/cli/commands, and runs the chosen one.
 
-import { Command, CommanderError } from 'commander'
+import type { Command } from 'commander'
 import * as commands from '../advice/commands.ts'
-import { stayAwake } from '../base/clock.ts'
-import { codeOf } from '../base/errors.ts'
-import { exitProcess } from '../base/exit.ts'
-import { silentLog } from '../base/log.ts'
 import { hasTicket } from '../core/input/pasted-message.ts'
-import { describeError, exitCodes } from '../peer/home/errors.ts'
-import { version } from '../peer/home/version.ts'
 import { groupCommands } from './command-groups.ts'
 import { registerAdd } from './commands/add.ts'
 import { registerAlerts } from './commands/alerts.ts'
@@ -45,29 +38,12 @@ import { registerStop } from './commands/stop.ts'
 import { registerUi } from './commands/ui.ts'
 import { registerUpkeep } from './commands/upkeep.ts'
 import { registerWait } from './commands/wait.ts'
-import { Interrupted } from './context.ts'
-import { currentContext, exitHelp, type Register } from './define.ts'
-import { whenLoaded } from './loaded.ts'
-import { logNativeMessages } from './native-messages.ts'
-import { escapeControls } from './output.ts'
+import type { Register } from './define.ts'
+import { rootCommand, run } from './run.ts'
 
 /** Builds the root command with all its subcommands. */
 export function program(): Command {
-  const root = new Command('potluck')
-    .description(
-      'A content store that your own machines run together. It stores files by their CIDs, keeps verified copies of them, and synchronizes folders.',
-    )
-    .version(version, '--version', 'print the version')
-    .option('--home <dir>', 'home directory (default: $POTLUCK_HOME or ~/.potluck)')
-    .option('--json', 'print only JSON on stdout, one document per line')
-    .option('--quiet', 'suppress progress and messages')
-    .option('--verbose', 'show more detail, and peer IDs instead of machine names')
-    .option('--timeout <time>', 'give up after this long, such as 30s or 5m')
-    .addHelpText('after', `${gettingStarted}\n${exitHelp}`)
-    .showHelpAfterError("(run with '--help' for the flags and examples)")
-    .enablePositionalOptions(false)
-    .exitOverride()
-
+  const root = rootCommand()
   const registers: Register[] = [
     registerSetup,
     registerStart,
@@ -123,14 +99,6 @@ function omittedCommandError(root: Command): string | undefined {
   return `error: unknown command '${typed}'\n(Did you mean '${commands.folder(typed)}'?)\n`
 }
 
-const gettingStarted = `
-Getting started:
-  potluck setup           answer a few questions; do the same on each machine
-  potluck invite          print the invite that the next machine asks for
-  potluck add PATH        store a file or directory, and print its CID
-  potluck get CID         fetch it on any of the machines
-  potluck start --open    run a peer, and set it up in a browser instead`
-
 /**
  * Runs the command line of this process and sets its exit code. `keepCompiled` is called once the command has loaded
  * its modules.
@@ -143,60 +111,5 @@ export async function main(keepCompiled = () => {}): Promise<void> {
     return await playRole(role)
   }
 
-  whenLoaded(keepCompiled)
-  // Keep working if the reader of stderr has closed the pipe.
-  process.stderr.on('error', () => {})
-  // The write that failed reports why. Without a listener, the process would crash first.
-  process.stdout.on('error', () => {
-    process.exitCode ||= exitCodes.failed
-  })
-  // A command reports a failed commit in its own words. `start` replaces this log with the peer's.
-  logNativeMessages(silentLog, { takesLines: false })
-
-  // Keep the event loop alive. Otherwise the process would exit while it only waits, as for a locked home directory.
-  const mayEnd = stayAwake()
-  try {
-    await program().parseAsync(process.argv)
-  } catch (error) {
-    process.exitCode = report(error)
-  } finally {
-    mayEnd()
-  }
-
-  await flushMessages()
-  // Exit explicitly once stdout is written. Commands close what they open, but a leaked handle would otherwise keep the
-  // process running.
-  if (process.stdout.writableLength === 0) exitProcess()
-  process.stdout.once('drain', () => exitProcess())
-}
-
-/**
- * Waits until stderr is written: exiting discards queued output, which ends with the error message. An interrupted
- * command does not wait for a slow reader.
- */
-async function flushMessages(): Promise<void> {
-  const signal = currentContext()?.signal
-  if (process.stderr.writableLength === 0 || signal?.aborted) return
-  await new Promise((resolve) => {
-    signal?.addEventListener('abort', resolve, { once: true })
-    process.stderr.write('', resolve)
-  })
-}
-
-function report(error: unknown): number {
-  if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.done : exitCodes.usage
-
-  const current = currentContext()
-  const reason = current?.signal.aborted ? current.signal.reason : error
-  if (reason instanceof Interrupted) {
-    current?.output.fail('interrupted', 'INTERRUPTED')
-    return exitCodes.interrupted
-  }
-
-  const { exit, message, code, reasons } = describeError(reason)
-  if (current) current.output.fail(message, code, reasons && { reasons })
-  else process.stderr.write(`potluck: ${escapeControls(message)}\n`)
-
-  if (code === 'INTERNAL' && process.env.POTLUCK_DEBUG) console.error(reason, codeOf(reason))
-  return exit
+  await run(program(), keepCompiled)
 }

@@ -1,7 +1,9 @@
 // A fingerprint of a checkout's source: the names, sizes and modification times of its files. The bundle, which starts
 // faster, is used only while this is unchanged. Plain JavaScript, since the launcher calls it before loading anything
 // else.
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+
+// An `import` would load the lazy parts of the module too. The Node.js that runs a build may have no other way.
+const { readdirSync, readFileSync, statSync } = process.getBuiltinModule?.('node:fs') ?? (await import('node:fs'))
 
 /** `root` is the directory of the checkout. */
 export function stateOfSources(root) {

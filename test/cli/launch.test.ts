@@ -90,6 +90,22 @@ test('compiled code is cached once, and used only for the bundle that it was com
   }
 })
 
+test('a further part is read when it is needed, once, and only if it is from the same build', async () => {
+  const header = '(function (exports, require, module, filename, dirname, meta)'
+  const further = (build: string) =>
+    `${header} { const a = { list: [] }; exports.offers = () => ({ 'a.ts': () => a }) })\n// ${build}\n`
+  await put('parts/main.js', `${header} { exports.list = () => meta.fromPart('rest', 'a.ts', 'list') })\n// one\n`)
+  const start = () => runJoined(join(top, 'parts/main.js')) as { list(): unknown[] }
+
+  const program = start()
+  await put('parts/rest.js', further('one'))
+  assert.equal(program.list(), program.list())
+
+  const overtaken = start()
+  await put('parts/rest.js', further('two'))
+  assert.throws(() => overtaken.list(), /upgraded or rebuilt while this command was running/)
+})
+
 test('the first line gives env no options, which BusyBox does not support', async () => {
   const launcher = await readFile(join(import.meta.dirname, '../../src/cli/launch.js'), 'utf8')
   assert.equal(launcher.split('\n')[0], '#!/usr/bin/env node')

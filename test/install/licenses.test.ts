@@ -1,6 +1,6 @@
 // Builds carry the license text of every package in them. The test runner has built `dist` before this runs.
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, sep } from 'node:path'
 import { test } from 'node:test'
@@ -19,7 +19,8 @@ for (const part of ['bundle', 'fuse', 'hyperdht'])
     const licenses = read(`dist/${part}/LICENSES`)
     for (const section of licenses.split(/^={80}\n/m).slice(1)) assert.match(section, terms)
     // esbuild names each CommonJS module by its path.
-    const code = read(`dist/${part}/${part === 'bundle' ? 'main.js' : 'index.cjs'}`)
+    const scripts = readdirSync(join(root, 'dist', part)).filter((name) => /\.c?js$/.test(name))
+    const code = scripts.map((name) => read(`dist/${part}/${name}`)).join('\n')
     const names = new Set(
       Array.from(
         code.matchAll(/node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\/(?!node_modules)[^"\n]*"\(/g),

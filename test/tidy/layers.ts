@@ -423,8 +423,10 @@ export function deadFiles(sources: Source[], manifest: string): Finding[] {
       .replace(/\.\w+$/, '')
     return texts.some((text) => text.includes(`/${stem}.`)) || manifest.includes(path)
   }
+  // Those of the library and of the bundle.
+  const entryPoints = ['src/index.ts', 'src/cli/shortcut.ts']
   return inSource(sources)
-    .filter(({ path }) => path !== 'src/index.ts' && !imported.has(path) && !isNamed(path))
+    .filter(({ path }) => !entryPoints.includes(path) && !imported.has(path) && !isNamed(path))
     .map(({ path }) => `${path}: nothing imports it and nothing starts it; remove it`)
 }
 

@@ -13,7 +13,6 @@ import { nodesIn } from '../../core/rendezvous.ts'
 import { formatSize } from '../../core/units.ts'
 import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
 import { exitCodes, NodeError } from '../../peer/home/errors.ts'
-import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { isSnapshotTicket } from '../../peer/tickets/follow/followed.ts'
 import { Follows } from '../../peer/tickets/follow/follows.ts'
 import { getByTicket } from '../../peer/tickets/guest/get.ts'
@@ -22,6 +21,7 @@ import { type GuestDeps, guestDepsOf } from '../../peer/tickets/guest/visit.ts'
 import { askLine, passwordFlag } from '../ask.ts'
 import { askTicket } from '../ask-ticket.ts'
 import type { Context } from '../context.ts'
+import { loaded } from '../loaded.ts'
 import { escapeControls, oneLine } from '../output.ts'
 import { maxSizeOf } from '../pin-text.ts'
 import { targetAt, writeToStream } from '../target.ts'
@@ -51,7 +51,7 @@ export async function getTicket(context: Context, given: string, flags: Record<s
   }
 
   await context.requireOwner()
-  countBuffersAsHeap()
+  loaded()
   const deps = await guestDepsOf(context.home)
   if (flags.follow) return await follow(context, deps, ticket, options)
 

@@ -4,14 +4,15 @@
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { Sent } from '../../api/tickets.ts'
+import type { OnProgress } from '../../core/ports.ts'
 import { disclosureOf } from '../../core/rendezvous.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { type Config, parseSetting } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
-import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { passwordFlag } from '../ask.ts'
 import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
+import { loaded } from '../loaded.ts'
 import { type Output, oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
 import { hiddenLines, ignoredLines, specialLines, unreadableLines } from './contents-text.ts'
@@ -22,6 +23,9 @@ import { sendTo } from './send-to.ts'
 type Flags = Record<string, unknown>
 
 const stdinPaths = ['-', '/dev/stdin']
+
+/** Below the 64 MiB of new buffers that trigger a full garbage collection by default. */
+const largeSendBytes = 32 * 1024 * 1024
 
 const importStandalone = () => import('../../peer/tickets/standalone.ts')
 
@@ -93,13 +97,12 @@ async function send(context: Context, paths: string[], flags: Flags): Promise<vo
     expiresMs: expiresFlag(output, flags.expires),
     password: await passwordFlag(flags, signal, { isStdinTaken }),
     signal,
-    onProgress: output.progress,
+    onProgress: progressOf(output),
   }
 
   const choose = async () => settings.rendezvous ?? (await chooseRendezvous(context, peer))
   const rendezvous = peer ? await choose() : 'off'
 
-  countBuffersAsHeap()
   const sending = peer
     ? peer.send(source, { ...options, ...(rendezvous !== 'off' && { rendezvous }) })
     : (await importStandalone()).sendAlone(context.home, source, settings, { ...options, chooseRendezvous: choose })
@@ -111,12 +114,24 @@ async function send(context: Context, paths: string[], flags: Flags): Promise<vo
       output.warn(`'${oneLine(sent.changed)}' has changed or is unreadable, so guests cannot get it`)
     else await reportSent(output, sent, options)
 
+    loaded()
     isDelivered ||= sent.guest?.state === 'delivered'
   }
 
   if (options.once && !isDelivered)
     throw new NodeError('LINK_ENDED', 'the ticket has ended before a guest got everything')
   output.say('the ticket has ended')
+}
+
+/**
+ * Without a running peer, `send` loads modules until it has its ticket, and calls `loaded` then. But hashing large
+ * files needs the heap flags that `loaded` sets.
+ */
+function progressOf(output: Output): OnProgress {
+  return (progress) => {
+    if (progress.unit === 'bytes' && progress.done > largeSendBytes) loaded()
+    output.progress(progress)
+  }
 }
 
 function reportGuest(output: Output, guest: NonNullable<Sent['guest']>, { size }: Sent): void {

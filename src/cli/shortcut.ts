@@ -1,0 +1,43 @@
+// The entry point of the bundle. It runs the most frequent commands without loading and declaring all the others, and
+// leaves every other command line to main.ts.
+
+import type { Command } from 'commander'
+import { registerAdd } from './commands/add.ts'
+import { registerSend } from './commands/send.ts'
+import { registerStatus } from './commands/status.ts'
+import type { Register } from './define.ts'
+import { rootCommand, run } from './run.ts'
+
+/** These commands must not depend on their siblings, as `help` and `completion` do. */
+const frequentCommands = new Map<string, Register>([
+  ['add', registerAdd],
+  ['send', registerSend],
+  ['status', registerStatus],
+])
+
+/** Like `main` in main.ts. */
+export async function main(keepCompiled = () => {}): Promise<void> {
+  const program = programFor(process.argv.slice(2))
+  if (program) return await run(program, keepCompiled)
+
+  await (await import('./main.ts')).main(keepCompiled)
+}
+
+/** A root command that has only what `args` needs; undefined unless they name a frequent command. */
+export function programFor(args: readonly string[]): Command | undefined {
+  const root = rootCommand()
+
+  // Skip the global flags and their values.
+  let at = 0
+  for (;;) {
+    const option = root.options.find(({ long }) => long === args[at])
+    if (!option) break
+    at += option.required ? 2 : 1
+  }
+
+  const register = frequentCommands.get(args[at] ?? '')
+  if (!register) return undefined
+
+  register(root)
+  return root
+}
