@@ -20,6 +20,7 @@ import { version } from '../peer/home/version.ts'
 import { noPeer, remotePeer } from '../peer/http-client/remote-peer.ts'
 import { runningPeerOf } from '../peer/http-client/running-peer.ts'
 import { loaded } from './loaded.ts'
+import { discardNativeMessages } from './native-messages.ts'
 import { Output } from './output.ts'
 import { scratchHome } from './scratch-home.ts'
 
@@ -264,7 +265,11 @@ export class Context {
   /** The running peer, if there is one. */
   async peerIfRunning(): Promise<Peer | undefined> {
     const remote = await runningPeerOf(this.home, { signal: this.signal })
-    if (!remote) return undefined
+    if (!remote) {
+      // The command may now open the store itself. shortcut.ts has left this out, since a client does not need it.
+      discardNativeMessages()
+      return undefined
+    }
 
     // A peer of an older release does not report machine names.
     const names = await remote.machines({ signal: this.signal }).catch(() => ({}))

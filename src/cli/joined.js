@@ -7,7 +7,7 @@ const { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } = p
 const { createRequire } = process.getBuiltinModule('node:module')
 const { dirname, join } = process.getBuiltinModule('node:path')
 const { pathToFileURL } = process.getBuiltinModule('node:url')
-const { cachedDataVersionTag } = process.getBuiltinModule('node:v8')
+const { cachedDataVersionTag, setFlagsFromString } = process.getBuiltinModule('node:v8')
 const { constants, Script } = process.getBuiltinModule('node:vm')
 const { crc32 } = process.getBuiltinModule('node:zlib')
 
@@ -18,6 +18,9 @@ const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
  * exports and `keepCompiled`, which saves the code compiled so far to files whose names start with `cachePath`.
  */
 export function runJoined(filename, cachePath) {
+  // Of the flags in src/peer/node/heap.ts, this one can be set now, because it does not invalidate cached code.
+  setFlagsFromString('--no-parallel-scavenge')
+
   const main = compile(filename, cachePath)
   const compiledParts = [main]
   const offersOfParts = new Map()

@@ -39,6 +39,7 @@ import { registerUi } from './commands/ui.ts'
 import { registerUpkeep } from './commands/upkeep.ts'
 import { registerWait } from './commands/wait.ts'
 import type { Register } from './define.ts'
+import { discardNativeMessages } from './native-messages.ts'
 import { rootCommand, run } from './run.ts'
 
 /** Builds the root command with all its subcommands. */
@@ -111,5 +112,7 @@ export async function main(keepCompiled = () => {}): Promise<void> {
     return await playRole(role)
   }
 
+  // `start` replaces this with the peer's log.
+  discardNativeMessages()
   await run(program(), keepCompiled)
 }

@@ -2,7 +2,7 @@
 // of the C library's buffer before they are written, and logs them. Node.js does not use that buffer for its own output,
 // and flushes it when it reports a crash. It is part of the command line because the library must not change an
 // application's stderr.
-import type { Log } from '../base/log.ts'
+import { type Log, silentLog } from '../base/log.ts'
 import { platform } from '../base/platform.ts'
 import { systemFunction } from '../content/files/system/ffi.ts'
 import { afterCommits } from '../content/store/commit-traces.ts'
@@ -55,4 +55,9 @@ export function logNativeMessages(log: Log, { takesLines }: { takesLines: boolea
   }
   afterCommits(logPending)
   process.once('exit', logPending)
+}
+
+/** For a command that may open a store. It reports a failed commit in its own words. */
+export function discardNativeMessages(): void {
+  logNativeMessages(silentLog, { takesLines: false })
 }

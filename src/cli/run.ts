@@ -4,13 +4,11 @@ import { Command, CommanderError } from 'commander'
 import { stayAwake } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
-import { silentLog } from '../base/log.ts'
 import { describeError, exitCodes } from '../peer/home/errors.ts'
 import { version } from '../peer/home/version.ts'
 import { Interrupted } from './context.ts'
 import { currentContext, exitHelp } from './define.ts'
 import { whenLoaded } from './loaded.ts'
-import { logNativeMessages } from './native-messages.ts'
 import { escapeControls } from './output.ts'
 
 const gettingStarted = `
@@ -48,8 +46,6 @@ export async function run(program: Command, keepCompiled: () => void): Promise<v
   process.stdout.on('error', () => {
     process.exitCode ||= exitCodes.failed
   })
-  // A command reports a failed commit in its own words. `start` replaces this log with the peer's.
-  logNativeMessages(silentLog, { takesLines: false })
 
   // Keep the event loop alive. Otherwise the process would exit while it only waits, as for a locked home directory.
   const mayEnd = stayAwake()
