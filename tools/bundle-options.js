@@ -33,7 +33,11 @@ const seldom = [
   '@chainsafe/as-sha256',
   '@noble/curves/ed25519.js',
   '@noble/curves/secp256k1.js',
+  'node:child_process',
 ]
+
+/** `node:crypto` is loaded late only for these importers. Other libraries test it with `in`, which would find nothing. */
+const lateCryptoImporters = ['src', 'node_modules/multiformats'].map((path) => join(root, path, sep))
 
 /** @type {import('esbuild').Plugin} */
 const late = {
@@ -42,6 +46,10 @@ const late = {
     build.onResolve({ filter: new RegExp(`^(${seldom.join('|')}|node:http)$`) }, ({ path, namespace, resolveDir }) =>
       namespace === 'late' ? undefined : { path, namespace: 'late', pluginData: resolveDir },
     )
+    build.onResolve({ filter: /^node:crypto$/ }, ({ path, importer, resolveDir }) => {
+      const isLate = lateCryptoImporters.some((directory) => importer.startsWith(directory))
+      return isLate ? { path, namespace: 'late', pluginData: resolveDir } : undefined
+    })
     build.onLoad({ filter: /./, namespace: 'late' }, ({ path, pluginData }) => ({
       resolveDir: pluginData,
       contents:
@@ -49,7 +57,7 @@ const late = {
           ? // As a module it has all that it exports read, and so loads the whole of `fetch`.
             "module.exports = process.getBuiltinModule('node:http')"
           : // What is imported by name is looked for in the prototype.
-            `module.exports = Object.create(new Proxy({}, { get: (_, name) => require('${path}')[name] }))`,
+            `let loaded; module.exports = Object.create(new Proxy({}, { get: (_, name) => (loaded ??= require('${path}'))[name] }))`,
     }))
   },
 }

@@ -61,10 +61,8 @@ const blakeNames = new Map<number, BlakeName>([
 ])
 
 const noBytes = new Uint8Array(0)
-/** The digest of empty input, by multihash code. */
+/** The digest of empty input, by multihash code. Computing those of BLAKE would load its code, so they are constants. */
 const emptyDigests = new Map<number, Uint8Array>([
-  ...[...hashNames].map(([code, name]) => [code, hashed(name, noBytes)] as const),
-  // The BLAKE digests of empty input are constants, since computing them would load the BLAKE code at every start.
   [0xb220, Buffer.from('0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8', 'hex')],
   [0x1e, Buffer.from('af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262', 'hex')],
 ])
@@ -216,13 +214,23 @@ export function impliedBytes(cid: CID): Uint8Array | undefined {
   const { code, digest } = cid.multihash
   if (code === identityCode) return digest
 
-  const emptyDigest = emptyDigests.get(code)
   const isPrivateHash = code >= sealedCode
-  if (!emptyDigest || isPrivateHash) return undefined
+  const emptyDigest = isPrivateHash ? undefined : emptyDigestOf(code)
+  if (!emptyDigest) return undefined
 
   // The first byte rules out nearly all CIDs, at less cost than a full comparison.
   const isEmpty = emptyDigest[0] === digest[0] && sameBytes(emptyDigest, digest)
   return isEmpty ? noBytes : undefined
+}
+
+/** Computed at first use, so that a command that hashes nothing does not load `node:crypto`. */
+function emptyDigestOf(code: number): Uint8Array | undefined {
+  const known = emptyDigests.get(code)
+  if (known) return known
+
+  const computed = digestOf(code, noBytes)
+  if (computed) emptyDigests.set(code, computed)
+  return computed
 }
 
 export function sha256(bytes: Uint8Array): Uint8Array {
