@@ -39,6 +39,13 @@ const seldom = [
 /** `node:crypto` is loaded late only for these importers. Other libraries test it with `in`, which would find nothing. */
 const lateCryptoImporters = ['src', 'node_modules/multiformats'].map((path) => join(root, path, sep))
 
+/**
+ * The bundles of the thread and of a mount are ES modules, which cannot `require` what is not in them.
+ *
+ * @param {string} path
+ */
+const loaderOf = (path) => (path.startsWith('node:') ? 'process.getBuiltinModule' : 'require')
+
 /** @type {import('esbuild').Plugin} */
 const late = {
   name: 'late',
@@ -57,7 +64,7 @@ const late = {
           ? // As a module it has all that it exports read, and so loads the whole of `fetch`.
             "module.exports = process.getBuiltinModule('node:http')"
           : // What is imported by name is looked for in the prototype.
-            `let loaded; module.exports = Object.create(new Proxy({}, { get: (_, name) => (loaded ??= require('${path}'))[name] }))`,
+            `let loaded; module.exports = Object.create(new Proxy({}, { get: (_, name) => (loaded ??= ${loaderOf(path)}('${path}'))[name] }))`,
     }))
   },
 }

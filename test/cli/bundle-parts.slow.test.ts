@@ -1,11 +1,13 @@
 // Which parts of the bundle a command loads. Each part that it has loaded leaves a file in the compile cache.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { Worker } from 'node:worker_threads'
 
 const root = join(import.meta.dirname, '../..')
 execFileSync(process.execPath, ['tools/bundle.js', '--if-stale'], { cwd: root })
@@ -77,4 +79,14 @@ test(
 test('an error from another part keeps its class, and so its exit code', async () => {
   await using command = launch(['add', '--no-pin', join(top, 'missing')])
   assert.deepEqual(await command.ended, [3, null])
+})
+
+// If it fails, an add reads each file on the main thread instead, and only takes three times as long.
+test('the bundled thread for small files reads and hashes them', async () => {
+  await using thread = new Worker(join(root, 'dist/bundle/file-thread.js'), { execArgv: [] })
+  thread.postMessage({ do: 'read', paths: [file], mostBytes: 100, hashes: true })
+
+  const [{ results, cids }] = await once(thread, 'message')
+  assert.deepEqual(results, ['content'.length])
+  assert.deepEqual(Buffer.from(cids).subarray(-32), hash('sha256', 'content', 'buffer'))
 })
