@@ -51,8 +51,12 @@ function compileFurther(name, main, cachePath) {
   // V8 rejects code that was cached under other flags, so a command that has changed them needs another file.
   const cacheName = cachedDataVersionTag() === main.flagsTag ? name : `${name}-tuned`
   const part = compile(join(dirname(main.filename), `${name}.js`), cachePath && `${cachePath}-${cacheName}`)
-  if (part.buildLine !== main.buildLine)
-    throw new Error('potluck was upgraded or rebuilt while this command was running: run it again')
+  if (part.buildLine !== main.buildLine) {
+    const error = new Error('potluck was upgraded or rebuilt while this command was running: run it again')
+    // By this name, src/peer/home/errors.ts knows that it is no bug.
+    error.name = 'UpgradedError'
+    throw error
+  }
 
   // Not every command calls `keepCompiled` after this.
   process.once('exit', part.keep)

@@ -6,6 +6,7 @@ import type { SingleBar } from 'cli-progress'
 import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
+import { useFallback } from '../base/failures.ts'
 import type { Log } from '../base/log.ts'
 import { diskError } from '../content/files/errors.ts'
 import type { Progress } from '../core/progress.ts'
@@ -24,6 +25,17 @@ const plainEveryMs = 5_000
 
 /** Loaded when first needed: most commands draw no bar. */
 let bars: typeof import('cli-progress') | undefined
+let hasRequestedBars = false
+
+/** Loading fails if potluck was upgraded meanwhile. The command then goes on without a bar. */
+function requestBars(): void {
+  if (hasRequestedBars) return
+
+  hasRequestedBars = true
+  import('cli-progress').then((loaded) => {
+    bars = loaded.default
+  }, useFallback)
+}
 
 export class Output {
   readonly #json: boolean
@@ -142,9 +154,7 @@ export class Output {
 
   #draw(progress: Progress, nowMs: number): void {
     if (!bars) {
-      void import('cli-progress').then((loaded) => {
-        bars = loaded.default
-      })
+      requestBars()
       return
     }
 

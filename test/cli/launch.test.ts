@@ -1,6 +1,6 @@
 // Which code the launcher runs. A checkout that has changed must never run a bundle that was built before the change.
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +8,7 @@ import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { runJoined } from '../../src/cli/joined.js'
 import { stateOfSources } from '../../src/cli/sources.js'
+import { describeError } from '../../src/peer/home/errors.ts'
 import { heapFlags } from '../../src/peer/node/heap.ts'
 
 const top = await mkdtemp(join(tmpdir(), 'potluck-launch-'))
@@ -103,7 +104,8 @@ test('a further part is read when it is needed, once, and only if it is from the
 
   const overtaken = start()
   await put('parts/rest.js', further('two'))
-  assert.throws(() => overtaken.list(), /upgraded or rebuilt while this command was running/)
+  const isExplained = (error) => /^potluck was upgraded or rebuilt .*: run it again$/.test(describeError(error).message)
+  assert.throws(() => overtaken.list(), isExplained)
 })
 
 test('the first line gives env no options, which BusyBox does not support', async () => {
@@ -136,4 +138,17 @@ test('a peer runs with the heap flags and 16 file threads, in the process that w
     assert.deepEqual(JSON.parse(stdout), [running.child.pid, expected, args, threads])
     assert.equal(stderr, '')
   }
+})
+
+test('a command goes on without its progress bar if that cannot be loaded', () => {
+  const program = `
+    import { registerHooks } from 'node:module'
+    import { Output } from ${JSON.stringify(new URL('../../src/cli/output.ts', import.meta.url))}
+    registerHooks({ resolve() { throw new Error('upgraded') } })
+    process.stderr.isTTY = true
+    new Output({}).progress({ phase: 'reading', done: 1, total: 2, unit: 'bytes' })`
+  const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
+    encoding: 'utf8',
+  })
+  assert.equal(status, 0, stderr)
 })

@@ -156,6 +156,9 @@ export function describeError(error: unknown): ShownError & { http: number } {
     }
   }
 
+  const wasUpgraded = error instanceof Error && error.name === 'UpgradedError'
+  if (wasUpgraded) return { code: 'INTERNAL', message: error.message, exit: 1, http: 500 }
+
   const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
   return {
     code: 'INTERNAL',
