@@ -9,7 +9,8 @@
 # The API answers inside of the container alone; `start --api-published` lets a port be published (README, Docker).
 
 FROM node:26-bookworm-slim AS install
-ARG NPM_REGISTRY=https://registry.npmjs.org/
+# If this is empty, npm uses its default registry.
+ARG NPM_REGISTRY
 ENV npm_config_registry=$NPM_REGISTRY npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false \
     npm_config_ignore_scripts=true
 WORKDIR /app

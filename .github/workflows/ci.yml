@@ -46,7 +46,8 @@ jobs:
   full:
     name: Simulations, laboratories and Docker
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    # Above the sum of the limits that .ci/run gives its steps, so that a suite that hangs is reported by name.
+    timeout-minutes: 220
     steps:
       - uses: actions/checkout@v5
         with:
