@@ -63,7 +63,8 @@ test('the table of contents lists every page', () => {
 })
 
 test('the README, guides and concepts stay short', () => {
-  assert.ok(pages.get('README.md').split('\n').length <= 120)
+  const readmeWords = pages.get('README.md').trim().split(/\s+/).length
+  assert.ok(readmeWords <= 1300, `the README has ${readmeWords} words`)
   assert.ok(pagesIn(/^docs\/(tutorial|guides|concepts)/).flatMap(([, text]) => text.split(/\s+/)).length < 12_000)
 })
 

@@ -49,7 +49,7 @@ function linesOf(page: string): Line[] {
 function machineOf({ text, comment, block }: Line): string {
   if (/rented machine/.test(comment) || /start --hub/.test(text)) return 'hub'
   if (/potluck join potluck1-/.test(block)) return 'attic'
-  if (/departing machine/.test(comment)) return 'attic'
+  if (/departing machine|second machine/.test(comment)) return 'attic'
   if (/folder recover/.test(text)) return 'new'
   if (/^potluck service/.test(text)) return 'server'
   return 'desk'
