@@ -24,7 +24,7 @@ import { decodeQuestion, encodeQuestion } from '../../src/network/exchange/block
 import { exchangeLimits } from '../../src/network/exchange/limits.ts'
 import { decodeEntry, signClaim } from '../../src/network/members/claim.ts'
 import { memberLimits } from '../../src/network/members/limits.ts'
-import { decodeInvite, encodeInvite, encodeTicket } from '../../src/network/p2p/secrets/invite.ts'
+import { decodeInvite, encodeInvite, encodeRoleInvite } from '../../src/network/p2p/secrets/invite.ts'
 import { rotationLimits } from '../../src/network/p2p/secrets/limits.ts'
 import { fileOf, Machine } from '../folders/machines.ts'
 
@@ -214,11 +214,11 @@ test('no invite is printed that is too long to be read', () => {
     min: 0.75 * rotationLimits.inviteCharactersMax - 200,
     max: 0.75 * rotationLimits.inviteCharactersMax,
   })
-  const property = fc.property(sizes, fc.boolean(), (size, isTicket) => {
+  const property = fc.property(sizes, fc.boolean(), (size, isRoleInvite) => {
     const addresses = [`/dns4/${'x'.repeat(size)}/tcp/1`]
     const line = () =>
-      isTicket
-        ? encodeTicket({ token: new Uint8Array(16), role: 'member', addresses })
+      isRoleInvite
+        ? encodeRoleInvite({ token: new Uint8Array(16), role: 'member', addresses })
         : encodeInvite({ key, generation: 0, addresses })
     if (outcomeOf(line) !== 'INVITE_INVALID') assert.deepEqual(decodeInvite(line()).addresses, addresses)
   })

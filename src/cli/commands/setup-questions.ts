@@ -12,7 +12,7 @@ import { hasBattery } from '../../peer/health/presence/battery.ts'
 import { mergeConfig, readSettings } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
-import { checkAnswers, isStorageTicket } from '../../peer/operations/setup/answers.ts'
+import { checkAnswers, isStorageInvite } from '../../peer/operations/setup/answers.ts'
 import { type Context, Interrupted } from '../context.ts'
 
 export async function askForAnswers(
@@ -32,7 +32,7 @@ export async function askForAnswers(
   if (flags.name === undefined) await interview.ask(`Name of this machine [${config.name}]:`, (name) => ({ name }))
   if (flags.presence === undefined) await askForPresence(interview, config.presence || undefined)
 
-  const isStorage = isStorageTicket(interview.answers.invite)
+  const isStorage = isStorageInvite(interview.answers.invite)
   if (flags.share === undefined && !isStorage) await askForFolders(interview)
 
   const mayStoreCopies = isStorage || interview.answers.presence !== 'sometimes'

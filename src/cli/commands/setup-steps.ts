@@ -17,7 +17,7 @@ import { chooseFreePorts } from '../../peer/home/free-ports.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
 import { isTaken } from '../../peer/home/lock.ts'
 import { reachHome } from '../../peer/operations/open.ts'
-import { applyAnswers, checkAnswers, isStorageTicket } from '../../peer/operations/setup/answers.ts'
+import { applyAnswers, checkAnswers, isStorageInvite } from '../../peer/operations/setup/answers.ts'
 import { secondHome } from '../../peer/operations/setup/second-home.ts'
 import { agrees, hasTerminal } from '../agree.ts'
 import type { Context } from '../context.ts'
@@ -57,7 +57,7 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
   })
 
   const wantsService = flags.service !== false
-  if (wantsService) await ensureService(context, isStorageTicket(answers.invite))
+  if (wantsService) await ensureService(context, isStorageInvite(answers.invite))
   const service = wantsService && { service: await context.autostart.status() }
 
   const status = await settledStatus(context)

@@ -1,6 +1,6 @@
-// Performs audits and records their results; audit.ts decides when. A pin's coordinator picks a random block of the DAG
-// and asks every holder, itself included, for the hash of a fresh nonce and that block. If the coordinator lacks the
-// block, it fetches it from any member (the CID verifies it) without storing it.
+// Performs audits and records their results; audit-scheduler.ts decides when. A pin's coordinator picks a random block
+// of the DAG and asks every holder, itself included, for the hash of a fresh nonce and that block. If the coordinator
+// lacks the block, it fetches it from any member (the CID verifies it) without storing it.
 //
 // A holder that fails does not count until it passes again, and is replaced after several failures. An online holder
 // that repeatedly does not answer fails too. A *group* is a pin whose content is a list of blocks (its manifest).
@@ -70,14 +70,14 @@ export class Auditor {
   }
 
   /** The online members that report a complete copy. */
-  #claimants({ answers }: TrackedPin): PeerId[] {
+  #attesters({ answers }: TrackedPin): PeerId[] {
     const { presence } = this.#deps
-    const claims = [...answers].filter(([peer, { state }]) => state === 'held' && presence.seesPeer(peer))
-    return claims.map(([peer]) => peer)
+    const attestations = [...answers].filter(([peer, { state }]) => state === 'held' && presence.seesPeer(peer))
+    return attestations.map(([peer]) => peer)
   }
 
-  isClaimed(tracked: TrackedPin): boolean {
-    return this.#claimants(tracked).length > 0
+  isAttested(tracked: TrackedPin): boolean {
+    return this.#attesters(tracked).length > 0
   }
 
   /**
@@ -89,7 +89,7 @@ export class Auditor {
     { isFirst, signal }: { isFirst: boolean; signal: AbortSignal },
   ): Promise<Audited[]> {
     const { pin, answers } = tracked
-    const asked = this.#claimants(tracked).filter((peer) => !isFirst || answers.get(peer)?.awaitsProof)
+    const asked = this.#attesters(tracked).filter((peer) => !isFirst || answers.get(peer)?.awaitsProof)
     if (asked.length === 0) return []
 
     // If the holders have proven the group before, ask for its newest block, which `pickOf` picks without `random`.
@@ -107,7 +107,7 @@ export class Auditor {
       verdict: await askForProof(this.#deps, peer, samples, signal),
     })
     // For an ordinary pin, ask all who report a copy now. They may have changed while the samples were read.
-    const holders = pin.group ? asked : this.#claimants(tracked)
+    const holders = pin.group ? asked : this.#attesters(tracked)
     return await Promise.all(holders.map(ask))
   }
 

@@ -10,7 +10,7 @@ import type { Calls } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { equalRights } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
-import { AuditWorker } from './audit.ts'
+import { AuditScheduler } from './audit-scheduler.ts'
 import { ClusterTime } from './cluster-time.ts'
 import type { Context } from './context.ts'
 import { Coordinator } from './coordinator/coordinator.ts'
@@ -18,7 +18,7 @@ import { reportToCoordinators } from './coordinator/reports.ts'
 import { Custody } from './custody/custody.ts'
 import { CustodyHistory } from './custody/history.ts'
 import { CustodySweeper } from './custody/sweeper.ts'
-import { Groups } from './groups/groups.ts'
+import { Groups } from './groups/group-access.ts'
 import { LocalGroups } from './groups/local-groups.ts'
 import { PinSets } from './groups/pin-sets.ts'
 import { Holder } from './holder/holder.ts'
@@ -127,7 +127,7 @@ export async function openParts(
   const history = new CustodyHistory({ ...common, groups })
   const kept = new KeptCopies(common)
   const pool = new Pool({ ...common, coordinator, groups, local, holder, kept, pinSets, history })
-  const audits = new AuditWorker({ ...common, coordinator })
+  const audits = new AuditScheduler({ ...common, coordinator })
   const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
 
   const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]

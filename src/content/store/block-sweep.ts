@@ -8,10 +8,10 @@ import type { Listed } from './catalog.ts'
 import { type Entry, ownBytesOf } from './entry.ts'
 import { storeLimits } from './limits.ts'
 import type { LooseBlocks } from './loose-blocks.ts'
-import type { Marking, MarkingDeps } from './marking.ts'
+import type { MarkPhase, MarkPhaseDeps } from './mark-phase.ts'
 import type { RecentBlocks } from './recent-blocks.ts'
 
-export interface SweepDeps extends Pick<MarkingDeps, 'catalog'> {
+export interface SweepDeps extends Pick<MarkPhaseDeps, 'catalog'> {
   files: BlockFiles
   loose?: Pick<LooseBlocks, 'keeps'>
   recent?: Pick<RecentBlocks, 'keeps'>
@@ -25,7 +25,7 @@ type Action = 'keep' | 'keep for lease' | 'delete' | 'set held' | 'clear held'
 
 export class BlockSweep {
   readonly #deps: SweepDeps
-  readonly #marking: Marking
+  readonly #marking: MarkPhase
   /** Blocks of this generation and later ones are kept: they are new, or a lease protects them. */
   readonly #leaseThreshold: number
   /** Keys to delete or update, gathered across batches because every transaction rewrites the catalog's upper pages. */
@@ -36,7 +36,7 @@ export class BlockSweep {
   /** Bytes that only a lease kept. */
   leasedBytes = 0
 
-  constructor(deps: SweepDeps, marking: Marking, leaseThreshold: number) {
+  constructor(deps: SweepDeps, marking: MarkPhase, leaseThreshold: number) {
     this.#deps = deps
     this.#marking = marking
     this.#leaseThreshold = leaseThreshold

@@ -1,4 +1,4 @@
-// Mark-and-sweep garbage collection, concurrent with reads and writes. Marks are kept in memory (marking.ts), so a
+// Mark-and-sweep garbage collection, concurrent with reads and writes. Marks are kept in memory (mark-phase.ts), so a
 // collection changes only the entries of blocks that it deletes or whose `held` flag changes.
 //
 // Blocks and leases are dated by a counter, the catalog's *generation*, and a collection begins by raising it. A lease
@@ -24,8 +24,8 @@ import { BlockSweep, type SweepDeps } from './block-sweep.ts'
 import type { Catalog } from './catalog.ts'
 import type { GcRoots, Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
-import { Marking, type MarkingDeps } from './marking.ts'
-import { seededHash } from './marks.ts'
+import { MarkPhase, type MarkPhaseDeps } from './mark-phase.ts'
+import { seededHash } from './mark-sets.ts'
 import type { WholeDags } from './whole-dags.ts'
 
 export interface Collected {
@@ -38,7 +38,7 @@ export interface Collected {
   incomplete: CID[]
 }
 
-export interface CollectDeps extends MarkingDeps, SweepDeps {
+export interface CollectDeps extends MarkPhaseDeps, SweepDeps {
   pins: GcRoots
   whole: WholeDags
   /** The generation of the oldest lease; undefined if there is none. */
@@ -86,7 +86,7 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   using _collecting = deps.whole.beginCollection()
   await flushCatalog(catalog)
 
-  const marking = new Marking(deps, seededHash(newGeneration), options)
+  const marking = new MarkPhase(deps, seededHash(newGeneration), options)
   const incomplete = await markRoots(deps, marking)
   await updateLosses(deps, marking, leaseThreshold)
 
@@ -119,7 +119,10 @@ function updateCatalogFlags({ catalog, count }: CollectDeps, { isRequested }: { 
 }
 
 /** Returns the roots that are incomplete. */
-async function markRoots({ pins, whole: wholeDags, count: heldCount }: CollectDeps, marking: Marking): Promise<CID[]> {
+async function markRoots(
+  { pins, whole: wholeDags, count: heldCount }: CollectDeps,
+  marking: MarkPhase,
+): Promise<CID[]> {
   const incomplete = new Map<string, CID>()
 
   const mark = async (root: Root, isHeld: boolean) => {
@@ -152,7 +155,11 @@ async function markRoots({ pins, whole: wholeDags, count: heldCount }: CollectDe
 }
 
 /** Records the losses that marking found, and forgets earlier losses that affect no root. */
-async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, leaseThreshold: number): Promise<void> {
+async function updateLosses(
+  { catalog, whole }: CollectDeps,
+  marking: MarkPhase,
+  leaseThreshold: number,
+): Promise<void> {
   // No DAG is known to be complete once marking has met a lost node.
   const isNeededNodeLost = hasMetLostNode(marking)
   if (isNeededNodeLost) whole.forget()
@@ -177,7 +184,7 @@ async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, l
 }
 
 /** Marking raises `protectedUpTo` from -1 when it meets a lost node, to protect the blocks that may be below it. */
-function hasMetLostNode({ protectedUpTo }: Marking): boolean {
+function hasMetLostNode({ protectedUpTo }: MarkPhase): boolean {
   return protectedUpTo >= 0
 }
 

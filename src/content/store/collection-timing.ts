@@ -1,4 +1,5 @@
-// Decides whether space is short, and when the next garbage collection is due. collecting.ts acts on it. Pure.
+// Decides whether space is short, and when the next garbage collection is due. collection-scheduler.ts acts on it.
+// Pure.
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'

@@ -16,7 +16,7 @@ import type { GarbageEstimate } from './garbage.ts'
 import type { GcRoots } from './gc-roots.ts'
 import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
 import { markAll, measureUnpinned } from './mark-only.ts'
-import type { Marking } from './marking.ts'
+import type { MarkPhase } from './mark-phase.ts'
 import { tidyClones } from './tidy-clones.ts'
 import { adoptOrphans } from './verify.ts'
 import type { WholeDags } from './whole-dags.ts'
@@ -49,7 +49,7 @@ export class StoreMaintenance {
   readonly #heldCounters = new Set<() => HeldCount>()
   #lastWork: Promise<unknown> = Promise.resolve()
   /** The blocks that the roots reached when `pins.changes` had this value. `finishDeletions` clears it. */
-  #cachedMarking: { changes: number; marking: Marking } | undefined
+  #cachedMarking: { changes: number; marking: MarkPhase } | undefined
   /** A run of `tidyClones` that is queued and has not started yet. */
   #tidying: Promise<void> | undefined
 

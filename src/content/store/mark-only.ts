@@ -4,10 +4,10 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { GcRoots } from './gc-roots.ts'
 import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
-import { Marking, type MarkingDeps } from './marking.ts'
-import { seededHash } from './marks.ts'
+import { MarkPhase, type MarkPhaseDeps } from './mark-phase.ts'
+import { seededHash } from './mark-sets.ts'
 
-/** Names the second argument of `Marking.mark` for a root that is not held for the cluster. */
+/** Names the second argument of `MarkPhase.mark` for a root that is not held for the cluster. */
 const notHeld = false
 
 /**
@@ -15,7 +15,7 @@ const notHeld = false
  * if the local ones leave blocks over.
  */
 export async function measureUnpinned(
-  deps: MarkingDeps & { pins: GcRoots; loose: LooseBlocks },
+  deps: MarkPhaseDeps & { pins: GcRoots; loose: LooseBlocks },
   pinned: AsyncIterable<CID>,
   options: Abortable,
 ): Promise<LooseSize> {
@@ -33,8 +33,8 @@ export async function measureUnpinned(
 }
 
 /** Marks what the roots keep, outside a collection. */
-export async function markAll(deps: MarkingDeps & { pins: GcRoots }, options: Abortable): Promise<Marking> {
-  const marking = new Marking(deps, seededHash(deps.catalog.generation), options)
+export async function markAll(deps: MarkPhaseDeps & { pins: GcRoots }, options: Abortable): Promise<MarkPhase> {
+  const marking = new MarkPhase(deps, seededHash(deps.catalog.generation), options)
   for (const root of deps.pins.all()) await marking.mark(root, notHeld)
   return marking
 }

@@ -1,6 +1,6 @@
 // Remembers how the mark phase of garbage collection has walked each DAG node, so that it repeats no walk. The map is
 // exact, because skipping a node by mistake would delete its children.
-import { FlagMap, type Hash } from './marks.ts'
+import { FlagMap, type Hash } from './mark-sets.ts'
 
 interface WalkKind {
   /** The walk marks raw leaves too. Otherwise it marks only *metadata*: the blocks that link to others. */

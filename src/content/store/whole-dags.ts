@@ -12,7 +12,7 @@ import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, KnownDags, Shortcuts } from '../../core/ports.ts'
 import { keyOfNode } from '../../core/walk.ts'
-import type { Marking } from './marking.ts'
+import type { MarkPhase } from './mark-phase.ts'
 import { type Entry, type Reliance, TrackedFetch } from './tracked-fetch.ts'
 
 export class WholeDags implements KnownDags {
@@ -108,7 +108,7 @@ export class WholeDags implements KnownDags {
   }
 
   /** Drops the entries of DAGs that may lose blocks. Call it directly after `takeRelied` has returned nothing. */
-  retain(marking: Pick<Marking, 'keepsWhole'>): void {
+  retain(marking: Pick<MarkPhase, 'keepsWhole'>): void {
     this.#newlyRelied = undefined
 
     for (const [key, entry] of this.#entries) {

@@ -3,7 +3,7 @@
 import { httpGet } from '../../base/outgoing.ts'
 import type { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
-import { Collecting } from '../../content/store/collecting.ts'
+import { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
 import { blockSpace } from '../../content/store/disk-space.ts'
 import type { Calls } from '../../core/ports.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
@@ -36,8 +36,8 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
 
   // Members, records, pins and the block exchange.
   const hubs = openHubs(deps, config)
-  const collecting = new Collecting({ store, space: () => blockSpace({ home, store }), clock, log }, config)
-  const space = spacePorts(deps, collecting)
+  const collections = new CollectionScheduler({ store, space: () => blockSpace({ home, store }), clock, log }, config)
+  const space = spacePorts(deps, collections)
   const components = scope.use(await deps.assemble(componentPorts(deps, hubs, space), componentSettings(deps, config)))
   const { members, ledger, records, vault } = components
 
@@ -70,7 +70,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   // The uptime is measured to suggest a value for the setting `presence`, which is empty until the user has chosen one.
   const isPresenceUnset = (): boolean => inForce.presence === ''
   const uptime = scope.use(uptimeWorker(uptimeDeps, isPresenceUnset))
-  const storeLoops = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
+  const storeLoops = runStoreWorkers(deps, { collections, folders, repair: () => components.pins.repair() }, scope)
   const housekeeping = runWorkers(scope, { clock, log, activity }, [machines, pinAnnouncer, uptime, ...secrets.workers])
 
   const closing = scope.move()
@@ -90,15 +90,15 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
     log,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence
-      await changeParts({ host, hubs, components, machines, collecting }, config)
+      await changeParts({ host, hubs, components, machines, collections }, config)
       inForce = config
       deps.activities?.machine.note()
 
       // Update the voters before returning, because the user may put the machine to sleep right afterwards.
       if (isPresenceNew) await records.votes.followPresence({})
     },
-    collectSoon: () => collecting.soon(),
-    finishDeletionsSoon: () => collecting.finishDeletionsSoon(),
+    collectSoon: () => collections.soon(),
+    finishDeletionsSoon: () => collections.finishDeletionsSoon(),
     [Symbol.asyncDispose]: () => closing.close(),
   }
 }

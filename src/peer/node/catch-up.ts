@@ -21,7 +21,7 @@ export async function catchUp(
   const unreached = new Set<PeerId>()
 
   const compare = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
-    // Ignore a failure: the first version of potluck (commit e252ece) has no ledger.
+    // Ignore a failure: a member that runs potluck 0.1.0 has no ledger.
     await ledger.links?.syncWith(peer, { signal }).catch(() => signal.throwIfAborted())
     await members.compareWith(peer, { signal })
   }

@@ -1,6 +1,6 @@
 // Selects the dependencies that an online peer passes to its components and to its folders.
 import { measureDag } from '../../content/files/read/dag.ts'
-import type { Collecting } from '../../content/store/collecting.ts'
+import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
 import { blockSpace, spareOf } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import { PendingWrites } from '../../core/pending-writes.ts'
@@ -21,11 +21,11 @@ interface SpacePorts {
   onReleased: () => void
 }
 
-export function spacePorts({ home, store }: OnlinePorts, collecting: Collecting): SpacePorts {
+export function spacePorts({ home, store }: OnlinePorts, collections: CollectionScheduler): SpacePorts {
   return {
     diskFreeBytes: async () => spareOf(await blockSpace({ home, store })),
     pendingWrites: new PendingWrites(),
-    onReleased: () => collecting.soon(),
+    onReleased: () => collections.soon(),
   }
 }
 

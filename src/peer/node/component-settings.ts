@@ -1,5 +1,5 @@
 // Translates a peer's configuration into the settings of its components, at startup and after a change.
-import type { Collecting } from '../../content/store/collecting.ts'
+import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
 import { times } from '../../core/times.ts'
 import type { ExchangeOptions } from '../../network/exchange/exchange.ts'
 import type { Config } from '../home/config.ts'
@@ -30,10 +30,10 @@ function arrivalOf({ host, store }: OnlinePorts, config: Config): { isInvited: b
   return { expected, isInvited }
 }
 
-type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { collecting: Collecting }
+type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { collections: CollectionScheduler }
 
 export async function changeParts(
-  { host, hubs, components, machines, collecting }: Changing,
+  { host, hubs, components, machines, collections }: Changing,
   config: Config,
 ): Promise<void> {
   // Change the host first, because it can reject a setting.
@@ -41,8 +41,8 @@ export async function changeParts(
 
   hubs.configured = config.hubs
   machines.rename(config.name)
-  collecting.capacity = config.capacity
-  collecting.cacheBytes = config['cache.size']
+  collections.capacity = config.capacity
+  collections.cacheBytes = config['cache.size']
 
   components.announcer.changeScope(config.provide)
   components.records.change(config)

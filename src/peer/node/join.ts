@@ -1,6 +1,6 @@
 // Computes the changes that joining or leaving a cluster makes to a home directory; the caller applies them. The only
-// side effects here are redeeming a ticket, and creating this peer's identity if it has none.
-// A plain invite contains the cluster's secret. A ticket is an invite that is exchanged at its issuer for a secret and
+// side effects here are redeeming a role invite, and creating this peer's identity if it has none.
+// A plain invite contains the cluster's secret. A role invite is exchanged at its issuer for a secret and
 // the ledger, the signed history of roles. In a change, a file set to null is deleted.
 
 import { createHmac } from 'node:crypto'
@@ -13,7 +13,7 @@ import type { Role } from '../../core/rights.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
 import { NetError } from '../../network/p2p/errors.ts'
 import { identityFromSeed, peerIdOf } from '../../network/p2p/identity.ts'
-import { clusterCharacters, decodeInvite, type Invite, type Ticket } from '../../network/p2p/secrets/invite.ts'
+import { clusterCharacters, decodeInvite, type Invite, type RoleInvite } from '../../network/p2p/secrets/invite.ts'
 import { decodeSecrets, encodeSecrets, type Secrets, secretsOf } from '../../network/p2p/secrets/secrets.ts'
 import { ledgerRows } from '../../network/rights/ledger.ts'
 import { Graph } from '../../network/rights/resolve.ts'
@@ -56,7 +56,7 @@ export const rejoinRow = 'due'
 /** The byte 1 in base64. Only the row's presence matters. */
 const rejoinValue = 'AQ=='
 
-const isTicket = (invite: Invite | Ticket): invite is Ticket => 'token' in invite
+const isRoleInvite = (invite: Invite | RoleInvite): invite is RoleInvite => 'token' in invite
 
 /** `chosen`: a value of the `rendezvous` setting that overrides config.json. */
 type JoinOptions = Abortable & { chosen?: string | undefined }
@@ -64,7 +64,7 @@ type JoinOptions = Abortable & { chosen?: string | undefined }
 /**
  * Returns the change that stores an invite's key and addresses in the home directory. The members of a previous cluster
  * are dropped; a peer that was alone keeps its records. A forgotten identity can never return, so its machine gets a
- * new one. `online` is the running peer. Throws INVITE_INVALID, HOME_INVALID, IN_CLUSTER, and for a ticket
+ * new one. `online` is the running peer. Throws INVITE_INVALID, HOME_INVALID, IN_CLUSTER, and for a role invite
  * INVITE_REFUSED and JOIN_UNREACHED.
  */
 export async function planJoin(
@@ -74,11 +74,11 @@ export async function planJoin(
   { chosen, ...options }: JoinOptions = {},
 ): Promise<Joining> {
   const { invite, rendezvous, isDeclined } = await readInvite(deps.home, line, chosen)
-  // Validate the zone before a ticket is used up.
+  // Validate the zone before a role invite is used up.
   if (invite.zone !== undefined) parseSetting('zone', invite.zone, 'the invite')
 
-  const planning = isTicket(invite)
-    ? withTicket(deps, invite, online, options)
+  const planning = isRoleInvite(invite)
+    ? withRoleInvite(deps, invite, online, options)
     : withSecret(deps, invite, online, options)
   const plan = await planning.catch((error: Error) => {
     if (!isDeclined || codeOf(error) !== 'JOIN_UNREACHED') throw error
@@ -104,7 +104,7 @@ export async function readInvite(
   home: Home,
   line: string,
   chosen: string | undefined,
-): Promise<{ invite: Invite | Ticket; rendezvous: string | undefined; isDeclined: boolean }> {
+): Promise<{ invite: Invite | RoleInvite; rendezvous: string | undefined; isDeclined: boolean }> {
   const invite = decodeInvite(line.trim())
   const setting = chosen ?? (await readSettings(home)).rendezvous
 
@@ -115,7 +115,7 @@ export async function readInvite(
   // The setting `off` drops the rendezvous addresses, and any other value replaces the nodes that they name.
   const addresses = underSetting(invite.addresses, setting)
 
-  if (addresses.length === 0 && offeredRendezvous && isTicket(invite))
+  if (addresses.length === 0 && offeredRendezvous && isRoleInvite(invite))
     throw new NetError(
       'INVITE_INVALID',
       `this invite needs the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
@@ -131,10 +131,10 @@ export async function readInvite(
 /** Which cluster an invite is from. `outdated`: this machine's cluster, but its secret has been replaced since. */
 export async function originOf(
   deps: JoinDeps,
-  invite: Invite | Ticket,
+  invite: Invite | RoleInvite,
   online: Running,
 ): Promise<'own' | 'outdated' | 'other'> {
-  const clusterId = isTicket(invite) ? invite.cluster : undefined
+  const clusterId = isRoleInvite(invite) ? invite.cluster : undefined
   const own = clusterId ? await ownLedger(deps, online) : undefined
   const isInOwnLedger = own?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === clusterId)
   if (isInOwnLedger) return 'own'
@@ -181,46 +181,53 @@ interface Effects {
 type LossCheck = (effects: Effects) => Promise<void>
 
 /**
- * Plans a join with a ticket. A join must not lose local content, but its effects are certain only once the issuer has
- * answered. So they are checked as far as they can be guessed before the ticket is used up, and again afterwards.
+ * Plans a join with a role invite. A join must not lose local content, but its effects are certain only once the issuer
+ * has answered. So they are checked as far as they can be guessed before the role invite is used up, and again
+ * afterwards.
  */
-async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
-  const issuer = issuerOf(ticket)
+async function withRoleInvite(
+  deps: JoinDeps,
+  roleInvite: RoleInvite,
+  online: Running,
+  options: Abortable,
+): Promise<Joining> {
+  const issuer = issuerOf(roleInvite)
   const currentIdentity = await identityOf(deps.home)
   const self = peerIdOf(currentIdentity)
-  if (issuer === self) throw ownTicketError()
+  if (issuer === self) throw ownInviteError()
 
   const own = await ownLedger(deps, online)
   const ledger = own?.ledger
   const components = online?.components
   const requireNoLoss = await lossCheckOf(deps, { own, online }, options)
 
-  // Guess the effects from the ticket. A machine keeps its role if it stays in its cluster under the same identity.
+  // Guess the effects from the role invite. A machine keeps its role if it stays in its cluster under the same
+  // identity.
   // Without a ledger, the cluster has no roles yet, and the machine does not need one.
-  const seemsSame = components ? isRenewal(components, ticket.addresses) : knowsAny(deps, ticket.addresses)
+  const seemsSame = components ? isRenewal(components, roleInvite.addresses) : knowsAny(deps, roleInvite.addresses)
   const isForgotten = components?.members.standing === 'forgotten' || ledger?.standingOf(self) === 'forgotten'
   const isAdmitted = ledger === undefined || ledger.roleOf(self) !== undefined
   const keepsRole = seemsSame && !isForgotten && isAdmitted
-  await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' && !keepsRole })
+  await requireNoLoss({ isSame: seemsSame, becomesStorage: roleInvite.role === 'storage' && !keepsRole })
 
   const attempt = { currentIdentity, isForgotten, seemsSame, requireNoLoss }
-  const { identity, redeemed } = await redeemAsSelfOrSuccessor(deps, ticket, attempt, options)
+  const { identity, redeemed } = await redeemAsSelfOrSuccessor(deps, roleInvite, attempt, options)
 
   // Check again with the issuer's answer. Two ledgers belong to the same cluster if they share a statement.
   const isSame = ledger ? sharesStatement(ledger, redeemed.statements) : seemsSame
   const wasAdmitted = isSame && ledger?.roleOf(self) !== undefined
   await requireNoLoss({ isSame, becomesStorage: redeemed.secrets.current.kind === 'storage' && !wasAdmitted })
 
-  const plan = await changeTo(deps.home, redeemed, ticket, isSame)
+  const plan = await changeTo(deps.home, redeemed, roleInvite, isSame)
   if (identity !== currentIdentity) plan.change.files['identity.key'] = secretText(identity)
 
-  // A machine that stays in its cluster may have kept a role other than the ticket's.
+  // A machine that stays in its cluster may have kept a role other than the role invite's.
   const role = isSame ? roleInStatements(redeemed.statements, identity) : undefined
-  const keptRole = role === ticket.role ? undefined : role
+  const keptRole = role === roleInvite.role ? undefined : role
   return { ...plan, keptRole, change: await withFormerRights(deps, plan.change, identity) }
 }
 
-function ownTicketError(): NetError {
+function ownInviteError(): NetError {
   return new NetError('INVITE_INVALID', `this machine issued the invite; run '${commands.join()}' on the other machine`)
 }
 
@@ -252,32 +259,32 @@ async function lossCheckOf(deps: JoinDeps, present: PresentCluster, options: Abo
   }
 }
 
-/** Redeems a ticket. If this machine is known to be forgotten, or the issuer says so, it uses a new identity. */
+/** Redeems a role invite. If this machine is known to be forgotten, or the issuer says so, it uses a new identity. */
 async function redeemAsSelfOrSuccessor(
   deps: JoinDeps,
-  ticket: Ticket,
+  roleInvite: RoleInvite,
   attempt: { currentIdentity: Uint8Array; isForgotten: boolean; seemsSame: boolean; requireNoLoss: LossCheck },
   options: Abortable,
 ): Promise<{ identity: Uint8Array; redeemed: Redeemed }> {
   const { currentIdentity, isForgotten, seemsSame, requireNoLoss } = attempt
 
   if (!isForgotten) {
-    const redeemed = await redeem(deps, ticket, { ...options, identity: currentIdentity })
+    const redeemed = await redeem(deps, roleInvite, { ...options, identity: currentIdentity })
     if (redeemed) return { identity: currentIdentity, redeemed }
   }
 
-  // A new identity has no role to keep, so it gets the ticket's.
-  await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' })
+  // A new identity has no role to keep, so it gets the role invite's.
+  await requireNoLoss({ isSame: seemsSame, becomesStorage: roleInvite.role === 'storage' })
 
-  const successor = successorOf(currentIdentity, ticket)
-  const redeemed = await redeem(deps, ticket, { ...options, identity: successor })
+  const successor = successorOf(currentIdentity, roleInvite)
+  const redeemed = await redeem(deps, roleInvite, { ...options, identity: successor })
   if (!redeemed) throw refused('forgotten')
 
   return { identity: successor, redeemed }
 }
 
-/** The new identity is derived, not random, so that a retry after a crash can still use a single-use ticket. */
-function successorOf(identity: Uint8Array, { token }: Ticket): Uint8Array {
+/** The new identity is derived, not random, so that a retry after a crash can still use a single-use role invite. */
+function successorOf(identity: Uint8Array, { token }: RoleInvite): Uint8Array {
   const seed = createHmac('sha256', identity).update('potluck successor 1').update(token).digest()
   return identityFromSeed(seed)
 }
@@ -293,7 +300,7 @@ function roleInStatements(statements: readonly Uint8Array[], identity: Uint8Arra
 async function changeTo(
   home: Home,
   { secrets, statements }: Redeemed,
-  { addresses, further = [], zone }: Invite | Ticket,
+  { addresses, further = [], zone }: Invite | RoleInvite,
   isSame: boolean,
 ): Promise<Joining> {
   const settings = await readSettings(home)

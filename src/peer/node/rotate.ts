@@ -1,6 +1,6 @@
-// Wires the rotation of the cluster secret, role changes and tickets. A new secret is written to `cluster.key` before
-// it takes effect, so that a crash leaves either the old secret or the new one. A hub is a reachable peer through which
-// others connect. One that is not a member has only a hub's key, which must be renewed after a rotation.
+// Wires the rotation of the cluster secret, role changes and role invites. A new secret is written to `cluster.key`
+// before it takes effect, so that a crash leaves either the old secret or the new one. A hub is a reachable peer
+// through which others connect. One that is not a member has only a hub's key, which must be renewed after a rotation.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -16,7 +16,7 @@ import { encodeSecrets, type Secrets } from '../../network/p2p/secrets/secrets.t
 import type { Config } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
 import { RoleChanges } from './access/role-changes.ts'
-import { TicketIssuer } from './access/ticket-issuer.ts'
+import { RoleInviteIssuer } from './access/role-invite-issuer.ts'
 import type { Components } from './assemble.ts'
 
 interface ClusterDeps {
@@ -30,10 +30,10 @@ interface ClusterDeps {
   log: Log
 }
 
-/** How an admin changes roles and issues tickets. */
+/** How an admin changes roles and issues role invites. */
 export interface Access {
   roles: RoleChanges
-  tickets: TicketIssuer
+  roleInvites: RoleInviteIssuer
 }
 
 /** Accepts new secrets from members, passes them on, and renews the keys of hubs. Does nothing in an open network. */
@@ -87,8 +87,10 @@ async function openAccess(deps: ClusterDeps, rotations: Rotations, scope: Scope)
   }
 
   const roles = scope.use(new RoleChanges({ ledger, members, rotations, secrets, requireUpgraded, table }))
-  const tickets = scope.use(await TicketIssuer.open({ host, ledger, keys, members, roles, table, clock, random, log }))
-  return { roles, tickets }
+  const roleInvites = scope.use(
+    await RoleInviteIssuer.open({ host, ledger, keys, members, roles, table, clock, random, log }),
+  )
+  return { roles, roleInvites }
 }
 
 /** The peer IDs of the addresses that end in `/p2p/PEER_ID`. */

@@ -2,7 +2,7 @@
 import type { Scope } from '../../base/scope.ts'
 import type { Worker, WorkerLoop } from '../../base/worker.ts'
 import { runWorkers } from '../../base/worker.ts'
-import type { Collecting } from '../../content/store/collecting.ts'
+import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
 import { DiskMonitor } from '../../content/store/disks/monitor.ts'
 import { MissingFiles } from '../../content/store/missing.ts'
 import { Scrub } from '../../content/store/scrub.ts'
@@ -11,13 +11,13 @@ import { StoreWatch } from './store-watch.ts'
 
 export function runStoreWorkers(
   { home, store, pieces, environment, activities, clock, log }: OnlineDeps,
-  { collecting, folders, repair }: Pick<Online, 'folders'> & { collecting: Collecting; repair: () => void },
+  { collections, folders, repair }: Pick<Online, 'folders'> & { collections: CollectionScheduler; repair: () => void },
   scope: Scope,
 ): WorkerLoop[] {
   const scrub = new Scrub({ store, table: store.table('scrub'), onRot: repair, activities, clock, log })
   const missingFiles = new MissingFiles({ store, onMissing: repair, clock, log })
-  const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
-  const diskWorkers: Worker[] = [collecting, missingFiles, disks]
+  const disks = scope.use(new DiskMonitor(store, () => collections.soon()))
+  const diskWorkers: Worker[] = [collections, missingFiles, disks]
 
   const events = environment.diskEvents
   if (activities && events) {

@@ -14,7 +14,7 @@ export class StoredSecrets {
   readonly #self: PeerId
   readonly #table: Table
 
-  /** `invited` is used if the table has no secret yet: a raw secret, or the secrets obtained with a ticket. */
+  /** `invited` is used if the table has no secret yet: a raw secret, or the secrets obtained with a role invite. */
   constructor(
     { clock, table }: { clock: Clock; table: Table },
     { self, invited }: { self: PeerId; invited: Uint8Array | Secrets },

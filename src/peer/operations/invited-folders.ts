@@ -1,5 +1,5 @@
-// Determines which private folders an invite grants. The ticket stores their IDs, so it never grants a folder that is
-// created later under the same name.
+// Determines which private folders an invite grants. The role invite stores their IDs, so it never grants a folder that
+// is created later under the same name.
 
 import * as commands from '../../advice/commands.ts'
 import type { InviteOptions } from '../../api/cluster.ts'

@@ -1,4 +1,4 @@
-// Creates invites. A plain invite contains a secret of the cluster. A ticket is an invite with terms, such as a role or
+// Creates invites. A plain invite contains a secret of the cluster. A role invite has terms, such as a role or
 // an expiry, which this machine issues and checks. A hub is a reachable peer through which others connect.
 
 import * as commands from '../../advice/commands.ts'
@@ -14,7 +14,7 @@ import { parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { parseRole } from '../home/parse-role.ts'
 import { zoneWarning } from '../home/zone-warnings.ts'
-import { ticketLimits } from '../node/access/limits.ts'
+import { roleInviteLimits } from '../node/access/limits.ts'
 import { requireMember } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
 import { adviceOn } from './invite-advice.ts'
@@ -26,7 +26,7 @@ type Inviter = Pick<Online, 'components' | 'access' | 'folders'> & {
 
 /**
  * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a forgotten machine, whose invite would lead to no other
- * member. For a ticket also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
+ * member. For a role invite also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
  */
 export async function invitation(inviter: Inviter, options: InviteOptions, clock: Clock): Promise<Invited> {
   const { host, components, access } = inviter
@@ -52,13 +52,13 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
 
-  // A cluster with roles invites members only by ticket. If this machine has lost its ledger of roles, the secret still
-  // shows that they are in use.
+  // A cluster with roles invites members only by role invite. If this machine has lost its ledger of roles, the secret
+  // still shows that they are in use.
   const usesRoles = ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
-  const needsTicket = !hub && (hasTerms || usesRoles)
+  const needsRoleInvite = !hub && (hasTerms || usesRoles)
 
-  // Without `access`, as on a hub, this machine cannot issue tickets.
-  if (!needsTicket || !access) return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...notes }
+  // Without `access`, as on a hub, this machine cannot issue role invites.
+  if (!needsRoleInvite || !access) return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...notes }
 
   const role = parseRole(options.role ?? 'admin')
   if (expiresMs !== undefined) requireFutureExpiry(expiresMs, clock)
@@ -66,8 +66,8 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
 
   const isRoleExplicit = options.role !== undefined
   const terms = { role, namesRole: isRoleExplicit, expiresMs, once, zone, further }
-  const { line, ...ticket } = await issueTicket({ access, folders: inviter.folders }, terms, options)
-  return { line, ...notes, ...ticket }
+  const { line, ...issued } = await issueRoleInvite({ access, folders: inviter.folders }, terms, options)
+  return { line, ...notes, ...issued }
 }
 
 /** An invite that grants folders can be used only once, and expires soon unless an expiry is given. */
@@ -77,7 +77,7 @@ function validityOf(options: InviteOptions, clock: Clock): { once: boolean; expi
   const expiresMs = options.expiresMs ?? undefined
   if (folders === undefined) return { once: once ?? false, expiresMs }
 
-  return { once: true, expiresMs: expiresMs ?? Math.round(clock.nowMs()) + ticketLimits.grantingMs }
+  return { once: true, expiresMs: expiresMs ?? Math.round(clock.nowMs()) + roleInviteLimits.grantingMs }
 }
 
 /** This machine's `addresses`, the `further` ones of other members, and advice on where they work. */
@@ -93,10 +93,10 @@ function addressesToOffer({ host, components }: Inviter, { hub }: { hub: boolean
 }
 
 type Access = NonNullable<Inviter['access']>
-type Terms = Parameters<Access['tickets']['issue']>[0]
+type Terms = Parameters<Access['roleInvites']['issue']>[0]
 
-/** Issues a ticket with these terms, and with a grant of the folders that were asked for. */
-async function issueTicket(
+/** Issues a role invite with these terms, and with a grant of the folders that were asked for. */
+async function issueRoleInvite(
   { access, folders: localFolders }: Pick<Inviter, 'folders'> & { access: Access },
   terms: Terms,
   { folders: foldersAsked, signal }: InviteOptions,
@@ -104,7 +104,7 @@ async function issueTicket(
   const grantsFolders = foldersAsked && localFolders
   const granted = grantsFolders ? await foldersToGrant(localFolders, foldersAsked, { signal }) : undefined
   const folderIds = granted?.map(({ id }) => id)
-  const { line, rotated } = await access.tickets.issue({ ...terms, folders: folderIds }, { signal })
+  const { line, rotated } = await access.roleInvites.issue({ ...terms, folders: folderIds }, { signal })
 
   const grants = granted && { grants: granted.map(({ name }) => name), expires: timeOf(terms.expiresMs!) }
   return { line, role: terms.role, ...grants, ...(rotated && { rotated }) }

@@ -17,7 +17,7 @@ import type { DagEstimate, DagSizes } from '../../content/files/read/dag-sizes.t
 import { PinsError } from '../../content/pins/errors.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
-import { FingerprintSet, seededHash } from '../../content/store/marks.ts'
+import { FingerprintSet, seededHash } from '../../content/store/mark-sets.ts'
 import type { Store } from '../../content/store/open.ts'
 import { parseCid } from '../../core/cid.ts'
 import { limits } from '../../core/limits.ts'

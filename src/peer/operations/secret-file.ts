@@ -8,7 +8,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { decodeText } from '../../base/text-file.ts'
 import type { Store } from '../../content/store/open.ts'
 import { limits } from '../../core/limits.ts'
-import { decodeInvite, type Invite, type Ticket } from '../../network/p2p/secrets/invite.ts'
+import { decodeInvite, type Invite, type RoleInvite } from '../../network/p2p/secrets/invite.ts'
 import { encodeSecrets, type Secrets, secretsOf } from '../../network/p2p/secrets/secrets.ts'
 import { type Config, mergeConfig, readSettings } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
@@ -53,7 +53,7 @@ export async function adoptSecret(
   await home.writeSecret('cluster.key', encodeSecrets(secrets))
 }
 
-async function inviteIn(path: string): Promise<Invite | Ticket> {
+async function inviteIn(path: string): Promise<Invite | RoleInvite> {
   const bytes = await buffer(createReadStream(path, { end: limits.inviteMessageCharactersMax })).catch((error) => {
     throw invalid(`the secret file ${path} cannot be read: ${sentenceOf(error)}`)
   })

@@ -81,7 +81,7 @@ for (const [role, how] of Object.entries({ storage: 'excluded', admin: 'forgotte
   })
 
 for (const role of [undefined, 'member'])
-  test(`an excluded reader keeps its keys when it joins by a ${role ? 'ticket' : 'secret'} and leaves again`, async () => {
+  test(`an excluded reader keeps its keys when it joins by a ${role ? 'role invite' : 'secret'} and leaves again`, async () => {
     await using machines = new Cluster()
     const { owner, holder, recovers } = await lockedOn(machines, role, { reads: true })
     await remove(owner, holder, 'excluded')

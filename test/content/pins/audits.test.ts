@@ -53,7 +53,7 @@ test('one corrupt block makes a holder check all its replicas', async () => {
   for (const dag of pins) assert.ok((await world.holders(dag)).includes('B'))
 })
 
-test('a coordinator without the content detects and replaces a holder that falsely claims a copy', async () => {
+test('a coordinator without the content detects and replaces a holder that falsely attests a copy', async () => {
   await using world = await World.of(['A', 'B', 'C', 'D'])
   const [dag] = (await givenAway(world, { count: 1, copies: 2 })) as [Dag]
   const liar = world.named(dag)[0]!

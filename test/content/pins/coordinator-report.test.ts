@@ -22,7 +22,7 @@ interface Scene {
   /** Of members that are away: after how long they are replaced. */
   away?: Map<PeerId, number | undefined>
   unproven?: PeerId[]
-  /** Released before their answers arrived. As for a group, their claims await an audit. */
+  /** Released before their answers arrived. As for a group, their attestations await an audit. */
   released?: PeerId[]
   /** By the record; default: those that are named and have not answered. */
   proven?: PeerId[]
@@ -112,7 +112,7 @@ test('a member that is not a recorded holder is left out, whether it has a copy 
   )
 })
 
-test('a claimed but unproven copy does not count', () => {
+test('an attested but unproven copy does not count', () => {
   const scene: Scene = {
     named: [anna, ben],
     answers: [

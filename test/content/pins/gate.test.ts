@@ -27,7 +27,7 @@ async function machine(disk = new MemoryDisk(), commit = async () => {}) {
   return { disk, store, table, holdings }
 }
 
-test('a crash at any write leaves no root without its row, and no claim without its root', async () => {
+test('a crash at any write leaves no root without its row, and no attestation without its root', async () => {
   for (let crashAt = 0, isDone = false; !isDone; crashAt++) {
     let left = Number.POSITIVE_INFINITY
     const disk = new MemoryDisk()

@@ -92,7 +92,7 @@ test('if a retried member is still full, the pin is checked again to try the nex
   assert.deepEqual(seen, [[driven.key], [driven.key], []])
 })
 
-test('a released member is recorded as a holder only after it claims the copy again', async () => {
+test('a released member is recorded as a holder only after it attests the copy again', async () => {
   const peers = ['A', 'B'] as PeerId[]
   const asked: PeerId[] = []
   const answer = (peer: PeerId) => {

@@ -2,7 +2,7 @@
 // group.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Groups } from '../../../src/content/pins/groups/groups.ts'
+import { Groups } from '../../../src/content/pins/groups/group-access.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
 import { dayMs, fileOf, worldOf } from './world.ts'
 

@@ -1,7 +1,7 @@
 // Grouped and damaged pins over days and months of virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Groups } from '../../../src/content/pins/groups/groups.ts'
+import { Groups } from '../../../src/content/pins/groups/group-access.ts'
 import { pinKey } from '../../../src/content/pins/pin.ts'
 import { contentOf, dayMs, hourMs, worldOf } from './world.ts'
 

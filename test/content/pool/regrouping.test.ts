@@ -1,7 +1,7 @@
 // Dividing a whole pin into groups. Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Groups } from '../../../src/content/pins/groups/groups.ts'
+import { Groups } from '../../../src/content/pins/groups/group-access.ts'
 import { PinSets } from '../../../src/content/pins/groups/pin-sets.ts'
 import { Holder } from '../../../src/content/pins/holder/holder.ts'
 import { contentOf, simulatedCluster } from '../../peer/silence/cluster.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
-import { decodeInvite, encodeTicket } from '../../../src/network/p2p/secrets/invite.ts'
+import { decodeInvite, encodeRoleInvite } from '../../../src/network/p2p/secrets/invite.ts'
 import { Cluster, eventually } from '../../twins/cluster.ts'
 import { has, refusal } from './readers.ts'
 
@@ -31,7 +31,7 @@ test('one invite and one setup give one machine the chosen folders, once', async
   const fields = Object.entries(decodeInvite(line)).flatMap(([name, value]) => (value ? name : []))
   assert.deepEqual(fields.sort(), ['addresses', 'grants', 'role', 'token'])
   const everything = (await listOf(first)).map(({ id }) => id.slice(-6))
-  await setUp(second, encodeTicket({ ...decodeInvite(line), grants: everything }))
+  await setUp(second, encodeRoleInvite({ ...decodeInvite(line), grants: everything }))
   await has(second, 'photos/a', 'a photo')
   second.write('photos/b', 'another')
   await has(first, 'photos/b', 'another')

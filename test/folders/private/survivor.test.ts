@@ -1,7 +1,7 @@
 // What a kit gets from a survivor beyond the groups, and what a restore reports. Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Grouping } from '../../../src/content/pins/groups/grouping.ts'
+import { CoverWorker } from '../../../src/content/pins/groups/cover-worker.ts'
 import { QuorumCoordinator } from '../../../src/content/records/coordinator.ts'
 import { OpenFolder } from '../../../src/folders/open/open-folder.ts'
 import { Doors } from '../../../src/lab/sim/kits/doors.ts'
@@ -89,7 +89,7 @@ test('a commit is recovered from a member that cannot read it, and has only stag
   const [{ program }, away, survivor] = world
   away.cutOff()
   await world.cluster.time.run(60_000)
-  t.mock.method(Grouping.prototype, 'step', () => new Promise(() => {}))
+  t.mock.method(CoverWorker.prototype, 'step', () => new Promise(() => {}))
   t.mock.method(QuorumCoordinator.prototype, 'replicate', () => new Promise(() => {}))
   const folders = new Map([program.folder.options.id, name].map((one) => [one, true]))
   await world.call(client(program, name, { ...grant, folders }).put('thesis', latest.bytes))

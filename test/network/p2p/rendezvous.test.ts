@@ -9,7 +9,7 @@ import { parseRendezvous, rendezvousAddress, underSetting } from '../../../src/c
 import { claimedAddresses } from '../../../src/network/members/claimed-addresses.ts'
 import { isAddress } from '../../../src/network/p2p/addresses.ts'
 import { identityFromSeed, peerIdOf } from '../../../src/network/p2p/identity.ts'
-import { decodeInvite, encodeInvite, encodeTicket } from '../../../src/network/p2p/secrets/invite.ts'
+import { decodeInvite, encodeInvite, encodeRoleInvite } from '../../../src/network/p2p/secrets/invite.ts'
 import { furtherAddresses, worksElsewhere } from '../../../src/network/p2p/secrets/invite-addresses.ts'
 import { rendezvousCheck } from '../../../src/peer/health/doctor/rendezvous-check.ts'
 import { parseSetting } from '../../../src/peer/home/config.ts'
@@ -67,7 +67,7 @@ test('an invite lists remotely reachable members in a field that earlier release
   assert.deepEqual(further, [own[1], `/dns4/home.example/tcp/1/p2p/${nas}`, `/ip4/100.64.0.2/tcp/1/p2p/${desk}`])
   const lines = [
     encodeInvite({ key: { kind: 'member', bytes: new Uint8Array(32) }, generation: 0, addresses: own, further }),
-    encodeTicket({ token: new Uint8Array(16), role: 'storage', addresses: own, further }),
+    encodeRoleInvite({ token: new Uint8Array(16), role: 'storage', addresses: own, further }),
   ]
   for (const line of lines) {
     assert.deepEqual(decodeInvite(line).further, further)

@@ -1,7 +1,7 @@
 // Buckets on real peers while machines sleep or are lost: what the one that stays on does alone, and reads without a majority.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Grouping } from '../../../src/content/pins/groups/grouping.ts'
+import { CoverWorker } from '../../../src/content/pins/groups/cover-worker.ts'
 import { commitTimes } from '../../../src/folders/commits/limits.ts'
 import { Staging } from '../../../src/folders/commits/staging.ts'
 import { HeadPublisher } from '../../../src/folders/heads/publisher.ts'
@@ -83,7 +83,7 @@ test('a laptop takes over what it had staged, and goes on after a commit that on
   for (const target of ['/bucket', '/partial']) await writes(nas, 'PUT', target)
   await writes(nas, 'PUT', '/partial/key', 'kept')
   await settle(cluster)
-  for (const worker of [Grouping, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
+  for (const worker of [CoverWorker, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
   await writes(nas, 'PUT', '/bucket/key', 'staged')
   await hasRegister(laptop, nas)
   t.mock.method(Staging.prototype, 'stage', async () => 'no room').mock.mockImplementationOnce(async () => undefined)
@@ -110,7 +110,7 @@ test('commits that only a sleeper had staged come back after a recovery without 
   await settle(cluster)
   await stop(l1)
   await isAway(nas, l1)
-  for (const worker of [Grouping, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
+  for (const worker of [CoverWorker, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
   await writes(nas, 'PUT', '/bucket/night', 'staged on l2')
   await hasRegister(l2, nas)
   await Promise.all([stop(nas), stop(l2)])

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Grouping } from '../../../src/content/pins/groups/grouping.ts'
+import { CoverWorker } from '../../../src/content/pins/groups/cover-worker.ts'
 import { QuorumCoordinator } from '../../../src/content/records/coordinator.ts'
 import { RecordsClient } from '../../../src/content/records/peers.ts'
 import { withVote } from '../../../src/content/records/strict/salvage.ts'
@@ -57,7 +57,8 @@ for (const isPrivate of [false, true])
     using world = await started({ isPrivate })
     world[1].cutOff()
     await world.cluster.time.run(60_000)
-    for (const { prototype } of [Grouping, HeadPublisher]) t.mock.method(prototype, 'step', () => new Promise(() => {}))
+    for (const { prototype } of [CoverWorker, HeadPublisher])
+      t.mock.method(prototype, 'step', () => new Promise(() => {}))
     await world.call(bucketAt(world[0]).put('staged', '2'))
     // As if only the machines that are about to be lost had staged it.
     t.mock.method(Staging.prototype, 'stage', async () => undefined)
@@ -71,7 +72,8 @@ for (const isPrivate of [false, true])
     using world = await started({ isPrivate })
     world[1].cutOff()
     await world.cluster.time.run(60_000)
-    for (const { prototype } of [Grouping, HeadPublisher]) t.mock.method(prototype, 'step', () => new Promise(() => {}))
+    for (const { prototype } of [CoverWorker, HeadPublisher])
+      t.mock.method(prototype, 'step', () => new Promise(() => {}))
     await world.call(bucketAt(world[0]).put('staged', '2'))
     const staging = t.mock.method(Staging.prototype, 'stage', async () => undefined)
     await world.call(bucketAt(world[0]).put('directory/lost', '4'))

@@ -86,7 +86,9 @@ test('a household is set up through the page alone', { skip: noBrowser }, async 
   assert.ok(photo.equals(readFileSync(join(fresh.viewer.directory, 'photos/a.jpg'))))
 })
 
-test('a machine in use takes a ticket into a second home, and a kit is revoked', { skip: noBrowser }, async (t) => {
+test('a machine in use takes a role invite into a second home, and a kit is revoked', {
+  skip: noBrowser,
+}, async (t) => {
   t.mock.method(hostSystem, 'machine', async () => ({
     platform: 'linux',
     uid: 1000,
@@ -106,7 +108,7 @@ test('a machine in use takes a ticket into a second home, and a kit is revoked',
   await press('Join a cluster')
   await fill('Invite', (await desk.peer.invite({ friend: 'cabin' })).line)
   await sees('They get a second home')
-  await check('ticket')
+  await check('role invite')
   await press(/^Join$/)
   await sees("Your friend's copies go to")
   await check('second')
@@ -157,7 +159,7 @@ async function addFriend(scope, laptop) {
   await check('friend')
   await press('Create the invite')
   await sees('is now private')
-  await check('ticket')
+  await check('role invite')
   await (await machine(scope, 'friend', 'Always on')).join(laptop)
   await follow('Print a recovery kit')
   await press('Create a kit')

@@ -60,11 +60,11 @@ test('without a terminal nothing is asked, and only flags make folders private',
     /^potluck2-.*"restic" stops working.*IP address.*photos stays unencrypted/s,
   )
   assert.match(await said('desk', '--json config rendezvous'), /"off"/)
-  const [ticket] = (await said('desk', 'invite --friend cabin --convert')).split('\n')
+  const [roleInvite] = (await said('desk', 'invite --friend cabin --convert')).split('\n')
   const own = () =>
     ['cluster.key', 'config.json'].map((name) => readFileSync(`${shell.home('friend')}/.potluck/${name}`))
   const before = own()
-  assert.match(await said('friend', `setup --no-service --name cabin --invite ${ticket}`), /second home/)
+  assert.match(await said('friend', `setup --no-service --name cabin --invite ${roleInvite}`), /second home/)
   assert.deepEqual(own(), before)
   await shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
   await said('desk', 'setup --no-service --share films')
@@ -112,7 +112,7 @@ test('a second home is neither made in a shared folder nor shared later', async 
   await assert.rejects(setUp(friend, { invite: line }), /is in the shared folder/)
 })
 
-test('a ticket from any machine of the household finds its second home, running or not', async () => {
+test('a role invite from any machine of the household finds its second home, running or not', async () => {
   await using cluster = await clusterOf([{}])
   await using shell = await Shell.open()
   await shell.machine('friend', {})

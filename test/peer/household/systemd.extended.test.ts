@@ -76,11 +76,11 @@ async function setUp(world) {
     ['URL for alerts', `http://${internet}/`],
     ['Use sudo', ''],
   ])
-  world.ticket = lineIn(
+  world.roleInvite = lineIn(
     await laptop.user(`potluck invite --friend cabin --rendezvous ${nodes}`, [['make it private?', 'y']]),
   )
   await nas.user(`potluck config rendezvous ${nodes}`)
-  assert.match(await friend.user(`potluck setup --invite ${world.ticket}`), /second home/)
+  assert.match(await friend.user(`potluck setup --invite ${world.roleInvite}`), /second home/)
   await shows(laptop, 'it asks for a kit', ({ safety }) => /potluck kit create/.test(safety.mend))
   world.kit = JSON.parse(await laptop.user('potluck --json --quiet kit create')).key
 
@@ -89,12 +89,12 @@ async function setUp(world) {
   assert.ok(Number.parseInt(await nas.root('du -sm /mnt/data'), 10) >= 9)
 }
 
-async function setUpAgain({ laptop, nas, friend, invite, ticket }) {
+async function setUpAgain({ laptop, nas, friend, invite, roleInvite }) {
   const state = 'cat .potluck*/api.json .potluck*/config.json .potluck*/*.key'
   for (const [machine, flags] of [
     [laptop, '--presence sometimes --share photos'],
     [nas, `--invite ${invite} --disk /mnt/data --alerts http://${internet}/`],
-    [friend, `--invite ${ticket}`],
+    [friend, `--invite ${roleInvite}`],
   ]) {
     const before = await machine.user(state)
     assert.deepEqual(JSON.parse(await machine.user(`potluck --json --quiet setup ${flags}`)).changed, [])

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { openApiServer } from '../../../src/interfaces/http/server.ts'
-import { encodeInvite, encodeTicket } from '../../../src/network/p2p/secrets/invite.ts'
+import { encodeInvite, encodeRoleInvite } from '../../../src/network/p2p/secrets/invite.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { until } from '../../twins/until.ts'
@@ -39,14 +39,14 @@ function start(secretFile, { home = new Home(newPath()), ...flags } = {}) {
 
 test('a start that cannot use its secret file creates nothing', async () => {
   const home = new Home(newPath())
-  const ticket = encodeTicket({ token: randomBytes(16), role: 'admin', addresses: [] })
+  const roleInvite = encodeRoleInvite({ token: randomBytes(16), role: 'admin', addresses: [] })
   const contents = [
     '',
     'password',
     newSecret().slice(0, -1),
     `${newSecret()}\n${newSecret()}`,
     newSecret('hub'),
-    ticket,
+    roleInvite,
   ]
   const files = [newPath(), directory, ...(await Promise.all(contents.map(fileWith)))]
   for (const file of files) await assert.rejects(start(file, { home }), { code: 'CONFIG_INVALID' })

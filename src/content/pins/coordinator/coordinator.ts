@@ -5,7 +5,8 @@
 //
 // A pin is *settled* when nothing is left to do for it. *Small* pins (see `isSmall`) are handled in batches. A holder
 // gives *proof* of its copy by passing an audit. Beyond a limit, pins that need no work leave memory and are *dormant*
-// (dormant-pins.ts). Their copies are checked in bulk, by comparing each member's summary with the records (claims.ts).
+// (dormant-pins.ts). Their copies are checked in bulk, by comparing each member's summary with the records
+// (attestations.ts).
 
 import { abortable } from '../../../base/abort.ts'
 import { SleepWatch } from '../../../base/sleep.ts'
@@ -159,7 +160,7 @@ export class Coordinator extends WakeableWorker {
 
       // A member that no longer has one of its dormant copies may have lost others, so its summary is compared again.
       const hasLostCopy = wasDormant && given.state !== 'held' && this.confirms(tracked, from)
-      if (hasLostCopy) this.#dormant?.claims.noteDamage(from)
+      if (hasLostCopy) this.#dormant?.attestations.noteDamage(from)
 
       noteAnswer(tracked, from, given, nowMs)
       this.recheck(key)
@@ -232,7 +233,7 @@ export class Coordinator extends WakeableWorker {
 
   /** Call after an audit of an ungrouped pin, which is also a sample of the member's dormant pins. */
   noteAudit(peer: PeerId, answer: HolderAnswer): void {
-    this.#dormant?.claims.noteAudit(peer, answer)
+    this.#dormant?.attestations.noteAudit(peer, answer)
   }
 
   /** The coordinated pins, each with the number of pins that it represents: similar dormant ones share an example. */
@@ -368,7 +369,7 @@ export class Coordinator extends WakeableWorker {
       return { next: 'later', delayMs: Math.max(1, this.#newSmallPins.nextAtMs - nowMs) }
 
     // Otherwise sleep until the next poll, or until a member's summary of its dormant copies must be compared.
-    const comparisonAtMs = this.#dormant?.claims.dueAtMs ?? Number.POSITIVE_INFINITY
+    const comparisonAtMs = this.#dormant?.attestations.dueAtMs ?? Number.POSITIVE_INFINITY
     const untilComparisonMs = Math.max(1, comparisonAtMs - nowMs)
     const hasUnsettled = schedule.unsettled.size > 0
     if (!hasUnsettled && untilComparisonMs === Number.POSITIVE_INFINITY)
@@ -379,7 +380,7 @@ export class Coordinator extends WakeableWorker {
   }
 
   async #noticeDormant(dormant: DormantPins, isChanged: boolean, signal: AbortSignal): Promise<void> {
-    const hasComparedSummaries = dormant.hasAny && (await dormant.updateClaims(signal))
+    const hasComparedSummaries = dormant.hasAny && (await dormant.updateAttestations(signal))
     await this.#review?.notice({ isChanged: isChanged || hasComparedSummaries })
   }
 
@@ -469,7 +470,7 @@ export class Coordinator extends WakeableWorker {
     if (lateMs < pinTimes.coordinatorSleptMs) return
 
     for (const tracked of this.#pins.values()) noteSleep(tracked, lateMs)
-    this.#dormant?.claims.noteSleep(lateMs)
+    this.#dormant?.attestations.noteSleep(lateMs)
     this.#deps.presence.woke()
   }
 
@@ -498,7 +499,7 @@ export class Coordinator extends WakeableWorker {
       for (const peer of returned) forgetAnswers(tracked, peer)
       this.#schedule.markChanged(tracked.key)
     }
-    for (const peer of returned) this.#dormant?.claims.forget(peer)
+    for (const peer of returned) this.#dormant?.attestations.forget(peer)
     return true
   }
 }

@@ -1,15 +1,16 @@
 // Counts a coordinator's dormant pins (see dormant-pins.ts) without reading them all. It uses the *tally*, which has
 // the number of stored pins for each partition and *kind*. Pins of one kind have the same state, copies and holders.
 //
-// Pins of one kind are counted together if their holders' claims agree too, and one of them serves as their example.
+// Pins of one kind are counted together if their holders' attestations agree too, and one of them serves as their
+// example.
 import type { LocalPinRecords } from '../ports.ts'
 import { kindOf, kindsIn, type PinKind } from '../summary.ts'
-import type { PartitionClaims } from './claims.ts'
+import type { PartitionAttestations } from './attestations.ts'
 import type { TrackedPin } from './tracked-pin.ts'
 
 interface CountingDeps {
   stored: LocalPinRecords
-  claims: PartitionClaims
+  attestations: PartitionAttestations
   inMemory: ReadonlyMap<string, TrackedPin>
   /** The partitions that this machine coordinates. Only these are counted. */
   coordinated: ReadonlySet<number>
@@ -46,13 +47,13 @@ export function countByExample(deps: CountingDeps): Map<string, number> {
   return counts
 }
 
-/** Counts the dormant pins of one kind. Partitions are added up if the holders' claims to them agree. */
+/** Counts the dormant pins of one kind. Partitions are added up if the holders' attestations of them agree. */
 function countKind(
-  { stored, claims, coordinated }: CountingDeps,
+  { stored, attestations, coordinated }: CountingDeps,
   { name, proven }: PinKind,
   loadedByPartition: ReadonlyMap<number, TrackedPin[]>,
 ): Iterable<SimilarPins> {
-  const byClaimStates = new Map<string, SimilarPins>()
+  const byAttestationStates = new Map<string, SimilarPins>()
 
   for (const partition of stored.tally.partitionsOf(name)) {
     if (!coordinated.has(partition)) continue
@@ -61,9 +62,9 @@ function countKind(
     const count = stored.tally.countOf(name, partition) - loadedCount
     if (count <= 0) continue
 
-    const claimStates = claims.standingIn(partition, proven)
-    const countSoFar = byClaimStates.get(claimStates)?.count ?? 0
-    byClaimStates.set(claimStates, { partition, count: countSoFar + count })
+    const attestationStates = attestations.standingIn(partition, proven)
+    const countSoFar = byAttestationStates.get(attestationStates)?.count ?? 0
+    byAttestationStates.set(attestationStates, { partition, count: countSoFar + count })
   }
-  return byClaimStates.values()
+  return byAttestationStates.values()
 }

@@ -2,8 +2,8 @@
 // they exist only as records. This class reads dormant pins on demand, counts them, and draws samples for audits.
 // review.ts finds those that need work.
 //
-// Holders are not asked about each dormant pin. Instead, a holder *claims* a whole partition (a range of key hashes) if
-// its summary of its copies there matches the records (claims.ts).
+// Holders are not asked about each dormant pin. Instead, a holder *attests* a whole partition (a range of key hashes)
+// if its summary of its copies there matches the records (attestations.ts).
 import type { Random } from '../../../base/random.ts'
 import { partitionCount } from '../../../core/limits.ts'
 import { viewKey } from '../../../core/member.ts'
@@ -13,12 +13,12 @@ import { isWanted, pinOf, pinPrefix } from '../pin.ts'
 import type { LocalPinRecords, PinRecord } from '../ports.ts'
 import { atStartMs, kindsIn, mayBeDormant } from '../summary.ts'
 import { isUndecided } from '../verdict.ts'
-import { type ClaimsDeps, PartitionClaims } from './claims.ts'
+import { type AttestationsDeps, PartitionAttestations } from './attestations.ts'
 import { countByExample, wantedKinds } from './dormant-counts.ts'
 import type { ClusterState } from './situation.ts'
 import { type HolderAnswer, isConfirmed, noteDecision, type TrackedPin, track } from './tracked-pin.ts'
 
-export interface DormantDeps extends ClaimsDeps, ClusterState {
+export interface DormantDeps extends AttestationsDeps, ClusterState {
   stored: LocalPinRecords
   random: Random
   /** The coordinator's pins in memory. */
@@ -28,7 +28,7 @@ export interface DormantDeps extends ClaimsDeps, ClusterState {
 }
 
 export class DormantPins {
-  readonly claims: PartitionClaims
+  readonly attestations: PartitionAttestations
   /** False as long as every pin has been in memory. */
   hasAny = false
   readonly #deps: DormantDeps
@@ -38,7 +38,7 @@ export class DormantPins {
 
   constructor(deps: DormantDeps) {
     this.#deps = deps
-    this.claims = new PartitionClaims(deps, deps.stored.tally)
+    this.attestations = new PartitionAttestations(deps, deps.stored.tally)
   }
 
   /** Pins can be dormant only if the records have an index of due times, which they lack while they are few. */
@@ -67,7 +67,7 @@ export class DormantPins {
     return keys
   }
 
-  /** The partitions of which this machine is the first online owner. If they may have changed, `claims` is told. */
+  /** The partitions of which this machine is the first online owner. `attestations` is told of possible changes. */
   coordinated(): ReadonlySet<number> {
     const { membership, presence, owners } = this.#deps
     const view = membership.view()
@@ -83,18 +83,18 @@ export class DormantPins {
     }
 
     this.#coordinated = { fingerprint, partitions }
-    this.claims.coordinate(partitions)
+    this.attestations.coordinate(partitions)
     return partitions
   }
 
-  /** See `PartitionClaims.update`. */
-  updateClaims(signal: AbortSignal): Promise<boolean> {
-    // Make sure that `claims` knows the current partitions.
+  /** See `PartitionAttestations.update`. */
+  updateAttestations(signal: AbortSignal): Promise<boolean> {
+    // Make sure that `attestations` knows the current partitions.
     this.coordinated()
-    return this.claims.update(signal)
+    return this.attestations.update(signal)
   }
 
-  /** Builds a pin from its record and the claims. It is not kept. */
+  /** Builds a pin from its record and the attestations. It is not kept. */
   read(key: string): TrackedPin | undefined {
     return this.from(key, () => this.#deps.stored.peek(key))
   }
@@ -114,7 +114,7 @@ export class DormantPins {
     // A dormant pin counts as settled, with no member to ask.
     const askedMembers: PeerId[] = []
     noteDecision(tracked, { settledAtMs: this.#deps.clock.monotonicMs() }, askedMembers)
-    this.claims.applyTo(tracked)
+    this.attestations.applyTo(tracked)
     return tracked
   }
 
@@ -124,16 +124,18 @@ export class DormantPins {
     return dormantKeys.flatMap((key) => this.read(key) ?? [])
   }
 
-  /** True if the pin may become dormant: its record and the claims are enough to rebuild what is known about it. */
+  /**
+   * True if the pin may become dormant: its record and the attestations are enough to rebuild what is known about it.
+   */
   mayLeaveMemory(tracked: TrackedPin): boolean {
     const { stored, presence, clock } = this.#deps
     const { key, pin, isSplit, answers } = tracked
     if (isSplit || !mayBeDormant(pin) || stored.isStandInFor(key)) return false
     if (!isWanted(pin)) return true
 
-    // A pin stays while an online holder has not confirmed it. If it left memory, that holder's claim would be reset,
-    // and the next comparison could load the pin again, over and over.
-    if (this.claims.unconfirmedHolders(tracked).some((peer) => presence.seesPeer(peer))) return false
+    // A pin stays while an online holder has not confirmed it. If it left memory, that holder's attestation would be
+    // reset, and the next comparison could load the pin again, over and over.
+    if (this.attestations.unconfirmedHolders(tracked).some((peer) => presence.seesPeer(peer))) return false
 
     // Every online member must have a confirmed copy, or have refused to hold one.
     const hasRefused = (answer: HolderAnswer): boolean => answer.state === 'full' && !isUndecided(answer)
@@ -150,11 +152,11 @@ export class DormantPins {
     if (!this.hasAny) return []
 
     const coordinated = this.coordinated()
-    const fingerprint = [this.#deps.stored.tally.changes, this.claims.changes].join()
+    const fingerprint = [this.#deps.stored.tally.changes, this.attestations.changes].join()
     if (fingerprint !== this.#examples.fingerprint) {
       const { stored, inMemory } = this.#deps
       const readAll = (partition: number): TrackedPin[] => this.readAll(partition)
-      const counts = countByExample({ stored, claims: this.claims, inMemory, coordinated, readAll })
+      const counts = countByExample({ stored, attestations: this.attestations, inMemory, coordinated, readAll })
       this.#examples = { fingerprint, counts }
     }
 
@@ -168,7 +170,7 @@ export class DormantPins {
 
   noteDormant(tracked: TrackedPin): void {
     this.hasAny = true
-    this.claims.noteDormant(tracked)
+    this.attestations.noteDormant(tracked)
     this.noteMoved()
   }
 

@@ -44,7 +44,7 @@ export class IdlePins {
       if (isBusy) continue
 
       this.#keys.add(key)
-      dormant.claims.noteRefusals(tracked)
+      dormant.attestations.noteRefusals(tracked)
     }
 
     if (dormant.isPossible) this.#evictOldest()

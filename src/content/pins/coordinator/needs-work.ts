@@ -6,7 +6,10 @@ import type { DecisionInput } from './decide.ts'
 import { planFor } from './situation.ts'
 import { isWorthAsking, type TrackedPin } from './tracked-pin.ts'
 
-/** True if the coordinator could do something for a dormant pin now. Holders whose claims are unknown do not count. */
+/**
+ * True if the coordinator could do something for a dormant pin now. Holders whose attestations are unknown do not
+ * count.
+ */
 export function needsWork(tracked: TrackedPin, input: DecisionInput): boolean {
   const { pin, answers, isSplit: hasConcurrentValues } = tracked
   // `nowMs` is monotonic, whereas `deadline` has the cluster time, by which pins expire.

@@ -1,6 +1,6 @@
 // Finds the *dormant* pins (those not in memory, see dormant-pins.ts) that need work, one slice at a time. They are
 // read by partition, which is a range of key hashes. A partition is read if:
-// - a member's copies there differ from the records, or it has failed audits (claims.ts lists these in `toAsk`),
+// - a member's copies there differ from the records, or it has failed audits (attestations.ts lists these in `toAsk`),
 // - the totals of its pin records show missing copies,
 // - one of its pins was *displaced*: it would have other holders if all members were online and had room, or
 // - the members have changed.
@@ -59,7 +59,7 @@ export class DormantReview {
   }
 
   get hasWork(): boolean {
-    return this.#queue.size + this.#dormant.claims.toAsk.size > 0 || this.#expiries.isReading
+    return this.#queue.size + this.#dormant.attestations.toAsk.size > 0 || this.#expiries.isReading
   }
 
   /** Call when a pin becomes dormant. */
@@ -89,7 +89,7 @@ export class DormantReview {
     if (!this.#dormant.hasAny) return
 
     // Even an idle peer retries while a member has refused a pin for lack of space.
-    const isRetryDue = nowMs >= this.#retryAtMs && (isActive || this.#dormant.claims.hasRefusals)
+    const isRetryDue = nowMs >= this.#retryAtMs && (isActive || this.#dormant.attestations.hasRefusals)
     if (reviewsAll || isChanged || isRetryDue) this.#fillQueue(nowMs)
 
     const isRewindDue = isActive && nowMs - this.#expiries.rewoundAtMs >= times.pinsConfirmedMs
@@ -119,7 +119,7 @@ export class DormantReview {
   take(input: DecisionInput): TrackedPin[] {
     if (!this.#dormant.hasAny) return []
 
-    const { toAsk } = this.#dormant.claims
+    const { toAsk } = this.#dormant.attestations
     const found: TrackedPin[] = []
     if (input.mayExpire) {
       const expired = this.#expiries.takeDue(input.deadline.nowMs)
@@ -143,24 +143,24 @@ export class DormantReview {
 
   /** Takes a partition off the lists to read, and returns those of its dormant pins that must be loaded. */
   #review(partition: number, pins: readonly TrackedPin[], input: DecisionInput): TrackedPin[] {
-    const { claims } = this.#dormant
+    const { attestations } = this.#dormant
     const wasQueued = this.#queue.delete(partition)
     if (wasQueued) this.#setDisplaced(partition, this.#hasDisplacedPin(partition, pins, input))
 
     if (!this.#dormant.coordinated().has(partition)) {
-      claims.toAsk.delete(partition)
+      attestations.toAsk.delete(partition)
       return []
     }
 
     // These members must be asked about each pin that they hold. Clearing `settledAtMs` makes the coordinator ask a
     // pin's holders again even if it has all its copies.
-    const doubtedHolders = claims.toAsk.get(partition)
+    const doubtedHolders = attestations.toAsk.get(partition)
     const hasDoubtedHolder = ({ pin }: TrackedPin): boolean =>
       isWanted(pin) && pin.holders.some((peer) => doubtedHolders?.has(peer))
     for (const tracked of pins.filter(hasDoubtedHolder)) noteDecision(tracked, { settledAtMs: undefined }, [])
 
     // This also removes the partition from `toAsk`.
-    if (doubtedHolders) claims.noteAsked(partition)
+    if (doubtedHolders) attestations.noteAsked(partition)
 
     return pins.filter((tracked) => hasDoubtedHolder(tracked) || needsWork(tracked, input))
   }

@@ -209,8 +209,11 @@ function needsFirstAudit({ proven }: Pin, peer: PeerId, before: HolderAnswer | u
   return true
 }
 
-/** Stores an answer that the member did not give itself, but that follows from its summary of many pins (claims.ts). */
-export function noteClaim(tracked: TrackedPin, peer: PeerId, answer: HolderAnswer): void {
+/**
+ * Stores an answer that the member did not give itself, but that follows from its summary of many pins
+ * (attestations.ts).
+ */
+export function noteAttestation(tracked: TrackedPin, peer: PeerId, answer: HolderAnswer): void {
   answersOf(tracked).set(peer, answer)
 }
 

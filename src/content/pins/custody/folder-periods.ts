@@ -1,7 +1,7 @@
 // Keeps each folder's retention period in the local table, by the ID of the folder's set of groups.
 import { requireConclusive } from '../../../core/inconclusive.ts'
 import { rowsBelow } from '../../../core/rows.ts'
-import type { GroupsContext } from '../groups/groups.ts'
+import type { GroupsContext } from '../groups/group-access.ts'
 import { claimedPeriodKey, durations, periods, statedPeriodKey } from './formats.ts'
 import { custodyTimes } from './limits.ts'
 import { folderPeriodMs, valuesOf } from './rules.ts'

@@ -2,7 +2,7 @@
 // forged) and past folder states (journal.ts). Each is freed once its retention period has passed, or once an admin has
 // written a *release*, a permission to free it. Periods count in *proven time*, which a clock jump cannot advance.
 import { acceptPartial } from '../../../core/inconclusive.ts'
-import type { GroupsContext } from '../groups/groups.ts'
+import type { GroupsContext } from '../groups/group-access.ts'
 import { isReleasable, type Observed, type Rank, type Release, releasePrefix, releases } from './formats.ts'
 import { custodyTimes } from './limits.ts'
 import { releaseCovers, valuesOf } from './rules.ts'

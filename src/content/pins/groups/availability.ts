@@ -9,7 +9,7 @@ import { BlockIndex } from '../../../core/block-index.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Losses } from '../folder-set.ts'
 import { type GroupState, isDown } from '../verdict.ts'
-import type { Groups } from './groups.ts'
+import type { Groups } from './group-access.ts'
 import type { Contents } from './manifest.ts'
 import { sortedPeers } from './record.ts'
 

@@ -1,5 +1,5 @@
 // Decides when this machine compacts a folder's groups, that is, removes unused blocks from their block lists.
-// upkeep.ts runs the compaction. There are five reasons for one:
+// upkeep-scheduler.ts runs the compaction. There are five reasons for one:
 //
 // - A user has asked to delete old versions for good (a *purge*).
 // - A change on this machine has removed content.

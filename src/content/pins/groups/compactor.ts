@@ -9,7 +9,7 @@ import type { FolderDeps, LockAnnouncer } from '../locks/announcer.ts'
 import type { GroupPin } from '../pin.ts'
 import { type CompactionSchedule, neverCompactedMs, neverGroupedMs } from './compaction-schedule.ts'
 import type { LiveSet } from './live-set.ts'
-import { retireUnused } from './maintenance.ts'
+import { retireUnused } from './manifest-rewrites.ts'
 
 export class Compactor {
   readonly #folder: ReplicatedFolder

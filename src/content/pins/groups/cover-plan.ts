@@ -1,5 +1,6 @@
-// Decides when and in which role a machine puts a folder's new blocks into groups (grouping.ts). A state is *covered*
-// once all its blocks are in groups. If its author does not cover it in time, another machine *adopts* the blocks.
+// Decides when and in which role a machine puts a folder's new blocks into groups (cover-worker.ts). A state is
+// *covered* once all its blocks are in groups. If its author does not cover it in time, another machine *adopts* the
+// blocks.
 import type { Clock } from '../../../base/clock.ts'
 import type { Cover } from './coverage.ts'
 import { groupTimes } from './limits.ts'

@@ -1,5 +1,5 @@
 // Implements `FolderSet`: answers a folder's questions about its replication. folder-set.ts documents the methods, and
-// grouping.ts has the worker that changes the groups.
+// cover-worker.ts has the worker that changes the groups.
 //
 // A *group* is a list of blocks that is replicated as a unit. A folder's state is *covered* once all its blocks are in
 // groups, and a copy is *proven* once its holder has passed an audit.
@@ -32,8 +32,8 @@ import { byOtherHolders } from '../safety/deletion.ts'
 import { type Parts, spreadOf, zonesIn } from '../safety/tolerance.ts'
 import { type GroupState, holdersOf, isSubject, summarize, withoutCopies, withRecentCopies } from '../verdict.ts'
 import { blockLevels, type RatedGroup } from './block-levels.ts'
+import { CoverWorker } from './cover-worker.ts'
 import { GroupProofs, hasEnoughProvers } from './group-proofs.ts'
-import { Grouping } from './grouping.ts'
 import { plainEntries } from './live-index.ts'
 import { LiveSet } from './live-set.ts'
 import { LostFileFinder } from './lost-files.ts'
@@ -42,7 +42,7 @@ import { RecentCopies } from './recent-copies.ts'
 import { StagedManifests } from './staged-manifests.ts'
 
 export class FolderGroups extends LiveSet implements FolderSet {
-  readonly worker: Grouping
+  readonly worker: CoverWorker
   readonly readable: FolderSet['readable']
   readonly #folder: ReplicatedFolder
   readonly #deps: FolderDeps
@@ -60,7 +60,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     this.#recent = new RecentCopies(deps.clock)
     this.#staged = new StagedManifests(deps, this)
     this.#proofs = new GroupProofs(deps, this)
-    this.worker = new Grouping(folder, deps, this)
+    this.worker = new CoverWorker(folder, deps, this)
     this.#lostFiles = new LostFileFinder(folder, deps.hooks, this)
 
     this.#stopListening = deps.store.onLost(() => {

@@ -7,7 +7,7 @@ import type { GroupPin, Pin } from '../pin.ts'
 import type { LiveSet } from './live-set.ts'
 import { type Role as HolderRole, roleChange, withPlacement } from './placement.ts'
 import { type Placement, sortedPeers } from './record.ts'
-import type { Upkeep } from './upkeep.ts'
+import type { UpkeepScheduler } from './upkeep-scheduler.ts'
 
 /** Whether groups are placed on a machine, by how much of the folder it stores anyway. */
 const holderRoles: Record<Keeps, HolderRole> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
@@ -19,9 +19,9 @@ export class FolderPlacement {
   readonly #folder: ReplicatedFolder
   readonly #deps: FolderDeps
   readonly #set: LiveSet
-  readonly #upkeep: Upkeep
+  readonly #upkeep: UpkeepScheduler
 
-  constructor(folder: ReplicatedFolder, deps: FolderDeps, set: LiveSet, upkeep: Upkeep) {
+  constructor(folder: ReplicatedFolder, deps: FolderDeps, set: LiveSet, upkeep: UpkeepScheduler) {
     this.#folder = folder
     this.#deps = deps
     this.#set = set

@@ -60,8 +60,8 @@ export class GroupProofs {
 
   /** The keys of the weak groups, and of those too few of whose provers answer now. */
   async #groupsAtRisk({ proversByGroup, weakGroups, count }: Provers, options: Abortable): Promise<Set<string>> {
-    const claims = Array.from(proversByGroup, ([key, provers]) => ({ key, provers, needed: count }))
-    const confirmed = await this.#deps.groups.withConfirmedCopies(claims, options)
+    const cases = Array.from(proversByGroup, ([key, provers]) => ({ key, provers, needed: count }))
+    const confirmed = await this.#deps.groups.withConfirmedCopies(cases, options)
 
     const keysAtRisk = new Set(proversByGroup.keys())
     for (const { key } of confirmed) keysAtRisk.delete(key)

@@ -10,7 +10,7 @@ import type { FolderDeps } from '../locks/announcer.ts'
 import { type GroupPin, isTrash } from '../pin.ts'
 import type { GroupState } from '../verdict.ts'
 import type { LiveSet } from './live-set.ts'
-import { declareMissing, isStuck } from './maintenance.ts'
+import { declareMissing, isStuck } from './manifest-rewrites.ts'
 
 export class GroupInspector {
   readonly #folder: ReplicatedFolder

@@ -5,7 +5,7 @@
 //
 // A manifest has three sections: the `live` blocks, `retired` ones that are about to be released, and `missing` ones
 // that no machine had. An *append* adds blocks to a group, and a *rewrite* may also remove some. coverage.ts decides
-// what to append, and maintenance.ts what to rewrite. In a private folder the blocks are *sealed* (encrypted).
+// what to append, and manifest-rewrites.ts what to rewrite. In a private folder the blocks are *sealed* (encrypted).
 //
 // A `pin` here is the record of a group. `deps.groups` reads and writes those records in the cluster, and `deps.local`
 // has the revision of each group whose manifest is stored on this machine.

@@ -18,7 +18,7 @@ import { decodePinOf, encodePin, type GroupPin, isOfPin, isWanted } from '../pin
 import type { GuardedCopy } from '../protection.ts'
 import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../verdict.ts'
-import type { GroupsContext } from './groups.ts'
+import type { GroupsContext } from './group-access.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
 import { PendingChecks } from './pending-checks.ts'

@@ -1,5 +1,5 @@
-// The decisions behind `declareMissing` (maintenance.ts): whether a group's manifest is lost, which earlier revision of
-// it to start from, and which of its blocks are gone.
+// The decisions behind `declareMissing` (manifest-rewrites.ts): whether a group's manifest is lost, which earlier
+// revision of it to start from, and which of its blocks are gone.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { keyOfBlock } from '../../../core/block.ts'

@@ -4,7 +4,7 @@ import type { FolderDeps } from '../locks/announcer.ts'
 import type { Entry } from '../ports.ts'
 import { groupLimits } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
-import { declareMissing } from './maintenance.ts'
+import { declareMissing } from './manifest-rewrites.ts'
 
 type Deps = Pick<FolderDeps, 'local' | 'readable'>
 

@@ -7,7 +7,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import { hasAllBlocks } from '../../../core/walk.ts'
 import { copiesOf, isWanted, offloadersOf, type Pin, pinOf } from '../pin.ts'
 import { holdersOf } from '../verdict.ts'
-import { isStuck } from './maintenance.ts'
+import { isStuck } from './manifest-rewrites.ts'
 import type { PinSetsDeps, SetOperations } from './set-operations.ts'
 import { hasRequests, mergeInto } from './set-records.ts'
 

@@ -10,7 +10,7 @@ import type { FolderDeps } from '../locks/announcer.ts'
 import { isAppendOverdue } from './compactor.ts'
 import { groupTimes } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
-import { isSettled as areAllProvenOrUnplaceable, releaseRetired } from './maintenance.ts'
+import { isSettled as areAllProvenOrUnplaceable, releaseRetired } from './manifest-rewrites.ts'
 
 export class RetiredBlocks {
   readonly #folder: ReplicatedFolder

@@ -23,7 +23,7 @@ import {
 } from '../pin.ts'
 import type { Entry } from '../ports.ts'
 import { type GroupState, isReplicated } from '../verdict.ts'
-import type { Groups } from './groups.ts'
+import type { Groups } from './group-access.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LocalGroups } from './local-groups.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'

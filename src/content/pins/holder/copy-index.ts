@@ -318,7 +318,7 @@ export abstract class CopyIndex {
     const replica = this.replicaOf(key, pin)
     const { cid } = replica
 
-    // The row's claim to be complete counts only if the store still keeps the root, and no block is known to be lost.
+    // Trust a complete row only if the store still keeps the root, and no block is known to be lost.
     const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
     const isHeld = rowSaysHeld && hasRoot && !this.#brokenDormantKeys.has(key)
 

@@ -1,9 +1,9 @@
 // Adds a second laptop to a household that is in use. It redeems a real invite at the first laptop's door (the listener
 // for peers that lack the cluster secret), and gets a private folder only through that invite.
 import { sentenceOf } from '../../../base/errors.ts'
-import { decodeInvite, type Ticket } from '../../../network/p2p/secrets/invite.ts'
+import { decodeInvite, type RoleInvite } from '../../../network/p2p/secrets/invite.ts'
 import { type Redeemed, redeemOver } from '../../../peer/node/access/redeem.ts'
-import { ticketProtocol } from '../../../peer/node/access/ticket-messages.ts'
+import { redeemProtocol } from '../../../peer/node/access/role-invite-messages.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
 import { simulatedSigner } from '../proofs.ts'
@@ -18,15 +18,15 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
 
   const peer = cluster.add({ zone: claims.laptop.machine.zone })
   history.event(`${claims.laptop.name} invites ${peer.name} with all private folders`)
-  const ticket = await cluster.time.until(redeemInvite(claims, peer).catch(sentenceOf), 600_000)
-  // After a failure, `ticket` is the error message or undefined.
-  if (typeof ticket !== 'object') {
+  const admission = await cluster.time.until(redeemInvite(claims, peer).catch(sentenceOf), 600_000)
+  // After a failure, `admission` is the error message or undefined.
+  if (typeof admission !== 'object') {
     faults.gone.add(peer)
-    judged.check(inviteChecker, false, `the second laptop could not join: ${ticket}`)
+    judged.check(inviteChecker, false, `the second laptop could not join: ${admission}`)
     return
   }
 
-  claims.second = { peer, ticket }
+  claims.second = { peer, admission }
   faults.start(peer)
   const hasFolder = (): boolean => peer.run?.program?.folderOf(folder) !== undefined
   for (let seconds = 0; seconds < 120 && !hasFolder(); seconds++) {
@@ -40,7 +40,7 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
 
 async function redeemInvite({ laptop, doors, stage }: ClaimsWorkload, { peer }: Peer): Promise<Redeemed | undefined> {
   const { line } = await programOf(laptop).peer.invite({ folders: 'all' })
-  const channel = await doors.visitorOf(stage.random.bytes(32)).knock(laptop.machine.address, ticketProtocol, {})
+  const channel = await doors.visitorOf(stage.random.bytes(32)).knock(laptop.machine.address, redeemProtocol, {})
   const { clock } = laptop.run!
-  return await redeemOver(channel, decodeInvite(line) as Ticket, { clock, signer: simulatedSigner(peer) })
+  return await redeemOver(channel, decodeInvite(line) as RoleInvite, { clock, signer: simulatedSigner(peer) })
 }

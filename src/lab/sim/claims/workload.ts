@@ -11,7 +11,7 @@ import { limits } from '../../../core/limits.ts'
 import type { Config } from '../../../peer/home/config.ts'
 import { putObject } from '../buckets/client.ts'
 import { Doors } from '../kits/doors.ts'
-import type { Ticket } from '../peer/environment.ts'
+import type { Admission } from '../peer/environment.ts'
 import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
 import {
   type FolderSpec,
@@ -58,7 +58,7 @@ export class ClaimsWorkload implements Workload {
   /** Every text that was written to a lean directory. */
   readonly leanTexts: string[] = []
   /** The second laptop, once it is admitted. */
-  second: { peer: Peer; ticket: Ticket } | undefined
+  second: { peer: Peer; admission: Admission } | undefined
   readonly #expectedByAuthor = new Map<Peer, Expected>()
   readonly #busyPrograms = new Set<PeerProgram>()
   /** Numbers the texts and the snapshots. */

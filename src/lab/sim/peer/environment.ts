@@ -21,8 +21,8 @@ import { meetInviters } from '../records/peer.ts'
 import { SimulatedHome } from './simulated-home.ts'
 import { hostOf, resolveUndefined, withoutSecret } from './simulated-host.ts'
 
-/** The secrets and ledger statements that a machine received by redeeming its ticket. */
-export interface Ticket {
+/** The secrets and ledger statements that a machine received by redeeming its role invite. */
+export interface Admission {
   secrets: Secrets
   statements: readonly Uint8Array[]
 }
@@ -31,8 +31,10 @@ export interface LocalPeerOptions extends Pick<OnlinePorts, 'assemble'> {
   settings: Partial<Config>
   /** The user's disks: one for each folder that may have a directory. */
   disks: readonly UserDisk[]
-  ticket?: Ticket | undefined
-  /** The listeners for peers without the cluster secret. Set only in runs that use recovery kits or redeem tickets. */
+  admission?: Admission | undefined
+  /**
+   * The listeners for peers without the cluster secret. Set only in runs that use recovery kits or redeem role invites.
+   */
   doors?: Doors | undefined
   /** Receives this machine's desktop alerts. */
   onAlert?: ((alert: Alert) => void) | undefined
@@ -54,20 +56,20 @@ const noThumbnailCache = {
 
 export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOptions): Promise<Started> {
   const { clock, random, log } = ports
-  const { disks, ticket, doors } = options
+  const { disks, admission, doors } = options
   await using scope = new Scope()
 
   const userFile = (path: string): Uint8Array | undefined => disks.find((disk) => disk.bytesAt(path))?.bytesAt(path)
   const store = scope.use(await ports.openStore(linksOf, userFile))
 
-  const missingLedgerRows = ledgerRows(ticket?.statements ?? []).filter(([key]) => !store.table('members').get(key))
+  const missingLedgerRows = ledgerRows(admission?.statements ?? []).filter(([key]) => !store.table('members').get(key))
   const ledgerWrites = missingLedgerRows.map(([put, value]) => ({ put, value }))
   if (ledgerWrites.length > 0) await store.table('members').write(ledgerWrites)
 
   const home = new SimulatedHome(ports)
   const storedSecrets = await home.readSecret('cluster.key')
-  const secrets = storedSecrets ? decodeSecrets(storedSecrets) : (ticket?.secrets ?? firstSecrets)
-  const isStorage = ticket?.secrets.current.kind === 'storage'
+  const secrets = storedSecrets ? decodeSecrets(storedSecrets) : (admission?.secrets ?? firstSecrets)
+  const isStorage = admission?.secrets.current.kind === 'storage'
   const host = hostOf(isStorage ? withoutSecret(ports) : ports, secrets, doors)
 
   const environment = environmentOf(ports, host, options)

@@ -3,7 +3,8 @@
 //
 // In the `World`, `ledger` is the simulator's own list of the copies of each block. `versions` is the workload that
 // edits files and checks their history (../history/), and `pool` is the one that adds pins (../pool/). `storage` maps
-// each storage machine to the ticket with which it joined. `users.abandon` gives up a stopped machine's operations.
+// each storage machine to the role invite with which it joined. `users.abandon` gives up a stopped machine's
+// operations.
 import { dayMs } from '../../../base/quantities.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Part } from '../history/snapshots.ts'
@@ -87,13 +88,13 @@ export const faultTable = {
    * authenticate.
    */
   wipeStorage({ storage, faults, history, cluster, users, random }) {
-    const [peer, ticket] = pick(random, [...storage])
+    const [peer, admission] = pick(random, [...storage])
     if (faults.wiped.size > 0 || !peer.run?.program) return
 
     history.event(`${peer.name} loses its disk`)
     faults.wiped.add(peer.name)
-    // The machine would otherwise restart with the signed statements of the roles that came with its ticket.
-    ticket.statements = []
+    // The machine would otherwise restart with the signed statements of the roles that came with its role invite.
+    admission.statements = []
     cluster.wipe(peer)
     users.abandon(peer)
     cluster.time.schedule(5_000, () => faults.start(peer))

@@ -20,11 +20,11 @@ interface Start {
 export function programOptions(world: World, { peer, ports, bug, workloads }: Start): ProgramOptions {
   const { storage, shape, pins, household, claims, kits, locks } = world
 
-  // Storage machines, and the second laptop of the `claims` workload, join the cluster with a ticket.
-  const storageTicket = storage.get(peer)
-  const isStorage = storageTicket !== undefined
+  // Storage machines, and the second laptop of the `claims` workload, join the cluster with a role invite.
+  const storageAdmission = storage.get(peer)
+  const isStorage = storageAdmission !== undefined
   const secondLaptop = claims?.second
-  const ticket = secondLaptop?.peer === peer ? secondLaptop.ticket : storageTicket
+  const admission = secondLaptop?.peer === peer ? secondLaptop.admission : storageAdmission
 
   // The workload for pins observes the calls of the pins component, and makes groups so large that no pin is split.
   const pinOptions = pins && { watch: pins.spoil, groupBytes: wholePinBytes }
@@ -38,7 +38,7 @@ export function programOptions(world: World, { peer, ports, bug, workloads }: St
   return {
     ...pinOptions,
     rowsInMemory: shape.feeds?.rowsInMemory,
-    ticket,
+    admission,
     ...lockOptions,
     bug: bug && bugNamed(bug),
     settings,

@@ -44,7 +44,7 @@ export interface FolderSpec {
   isPrivate?: boolean
 }
 
-export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'doors' | 'onAlert'> {
+export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'admission' | 'doors' | 'onAlert'> {
   copies?: number
   /** The size limit of a group. Larger content is divided into several groups. */
   groupBytes?: number | undefined
@@ -98,7 +98,7 @@ export class PeerProgram implements Leaving {
   }
 
   static async start(ports: MachinePorts, options: ProgramOptions): Promise<PeerProgram> {
-    const { copies = 3, rowsInMemory, bug, watch, onComponents, disks, ticket, doors, onAlert } = options
+    const { copies = 3, rowsInMemory, bug, watch, onComponents, disks, admission, doors, onAlert } = options
     const pinSettings = { groupBytes: options.groupBytes ?? groupBytes, rowsInMemory, trashMs: 60_000 }
     const spoil: Bug['pins'] = (deps) => {
       const watched = watch?.(deps) ?? deps
@@ -108,7 +108,7 @@ export class PeerProgram implements Leaving {
     let components: Components | undefined
     const started = await startLocalPeer(ports, {
       disks,
-      ticket,
+      admission,
       doors,
       onAlert,
       settings: options.settings ?? { copies, 'repair.grace': graceMs, 'repair.concurrency': 4 },

@@ -4,7 +4,7 @@ import type { Features } from '../claims/features.ts'
 import type { FaultMix } from '../faults.ts'
 import type { Judged } from '../judged.ts'
 import type { ModelDeps } from '../run.ts'
-import type { Ticket } from './environment.ts'
+import type { Admission } from './environment.ts'
 import type { CopyLedger } from './ledger.ts'
 import type { Peer, PeerProgram, Role } from './program.ts'
 import type { PeerHistory, Users } from './users.ts'
@@ -62,5 +62,5 @@ export interface Stage extends ModelDeps<PeerProgram, PeerHistory> {
   /** Collects violations that always fail the run. Checks that are repeated while the cluster settles use their own. */
   judged: Judged
   /** Machines that were admitted as storage, and never get another role. */
-  storage: Map<Peer, Ticket>
+  storage: Map<Peer, Admission>
 }

@@ -8,7 +8,7 @@ import { silentLog } from '../../../base/log.ts'
 import { dayMs } from '../../../base/quantities.ts'
 import { type Random, seededRandom } from '../../../base/random.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
-import { type AuditDeps, AuditWorker } from '../../../content/pins/audit.ts'
+import { type AuditDeps, AuditScheduler } from '../../../content/pins/audit-scheduler.ts'
 import { groupLimits } from '../../../content/pins/groups/limits.ts'
 import { type Built, buildManifest, entryOf, noContents } from '../../../content/pins/groups/manifest.ts'
 import type { Answer, Request } from '../../../content/pins/messages.ts'
@@ -217,7 +217,7 @@ async function auditsOfDay(
   const fetcher: Fetcher = { session: () => session as unknown as FetchSession }
   const get = (key: string) => ({ isHeld: coordinator.get(key)?.pin.holders.includes(membership.self) })
   const holdings = { get, ownPin: () => undefined } as unknown as AuditDeps['holdings']
-  const auditor = new AuditWorker({ ...ports, fetcher, holdings, linksOf, clock, random, log: silentLog })
+  const auditor = new AuditScheduler({ ...ports, fetcher, holdings, linksOf, clock, random, log: silentLog })
 
   const bytesBefore = world.messageBytes
   const endMs = clock.elapsedMs + dayMs

@@ -1,6 +1,6 @@
 // Encodes and decodes invites. An invite is `potluck1-` (`potluckhub1-` for a hub), then base64url of dag-cbor and a
-// checksum, so that a damaged invite is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token
-// in place of the secret.
+// checksum, so that a damaged invite is refused. A cluster with roles uses role invites instead: `potluck2-`, with a
+// token in place of the secret.
 
 import * as dagCbor from '@ipld/dag-cbor'
 import * as inviteAdvice from '../../../advice/invites.ts'
@@ -30,7 +30,7 @@ export interface Invite {
 }
 
 /** An invite without the secret. The joining machine presents `token` to the admin that issued it. */
-export interface Ticket {
+export interface RoleInvite {
   token: Uint8Array
   /** The offered role, only to inform the joining machine. The issuer grants the role that it has stored. */
   role: Role
@@ -42,17 +42,17 @@ export interface Ticket {
   further?: readonly string[] | undefined
   zone?: string | undefined
   /**
-   * A prefix of the ID of the ledger's first statement. It lets a storage machine recognize a ticket of its own
+   * A prefix of the ID of the ledger's first statement. It lets a storage machine recognize a role invite of its own
    * cluster, whichever admin issued it.
    */
   cluster?: string | undefined
-  /** ID suffixes of the private folders that it grants, so that a member can tell whether it needs the ticket. */
+  /** ID suffixes of the private folders that it grants, so that a member can tell whether it needs the role invite. */
   grants?: readonly string[] | undefined
 }
 
 export const clusterCharacters = 12
 export const grantCharacters = 6
-/** Folders per ticket. Each lengthens the invite, and adds two ledger statements while the new machine waits. */
+/** Folders per role invite. Each lengthens the invite, and adds two ledger statements while the new machine waits. */
 export const grantsMax = 100
 export const tokenBytes = 16
 const domain = 'potluck invite'
@@ -64,7 +64,7 @@ const addressList = list(
   limits.inviteAddressesMax,
 )
 
-const tickets = message(
+const roleInvites = message(
   map('form', {
     token: exactBytes('token', tokenBytes),
     role: word('role', roles),
@@ -78,17 +78,17 @@ const tickets = message(
   { refuse },
 )
 
-export function encodeTicket(ticket: Ticket): string {
-  const shownAddresses = addressesToShow(ticket.addresses)
+export function encodeRoleInvite(roleInvite: RoleInvite): string {
+  const shownAddresses = addressesToShow(roleInvite.addresses)
   // Never leave the list empty: the addresses also identify the issuer.
-  const addresses = shownAddresses.length > 0 ? shownAddresses : ticket.addresses
+  const addresses = shownAddresses.length > 0 ? shownAddresses : roleInvite.addresses
   const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
 
-  const { token, role, zone, cluster, grants } = ticket
-  const further = ticket.further?.length ? ticket.further : undefined
-  const networkKey = isRelayed ? ticket.networkKey : undefined
+  const { token, role, zone, cluster, grants } = roleInvite
+  const further = roleInvite.further?.length ? roleInvite.further : undefined
+  const networkKey = isRelayed ? roleInvite.networkKey : undefined
 
-  const body = tickets.encode({ token, role, addresses, zone, cluster, grants, further, networkKey })
+  const body = roleInvites.encode({ token, role, addresses, zone, cluster, grants, further, networkKey })
   return `potluck2-${textOfBody(body)}`
 }
 
@@ -128,7 +128,7 @@ function textOfBody(body: Uint8Array): string {
 const prefixes = { member: 'potluck', hub: 'potluckhub' }
 
 /** Reads the invite in a line or a pasted message. Throws INVITE_INVALID with what is wrong with it. */
-export function decodeInvite(message: string): Invite | Ticket {
+export function decodeInvite(message: string): Invite | RoleInvite {
   if (message.length > limits.inviteMessageCharactersMax) throw invalid(tooLong)
 
   const text = withoutMarkup(message)
@@ -149,18 +149,19 @@ export function decodeInvite(message: string): Invite | Ticket {
 const inviteStart = /[Pp]otluck(hub)?(\d+)\s*[\p{Pd}−](?!…|\.\.\.|')/gu
 
 /** Decodes the invite that begins at a match of `inviteStart`. */
-function decodeAt(text: string, start: RegExpExecArray): Invite | Ticket {
+function decodeAt(text: string, start: RegExpExecArray): Invite | RoleInvite {
   const [prefix, hub, version] = start
   const rest = text.slice(start.index + prefix.length)
 
-  if (version === '2' && !hub) return tickets.decode(findBody(rest))
+  if (version === '2' && !hub) return roleInvites.decode(findBody(rest))
   if (version !== '1') throw invalid(`this invite has format version ${version}: update potluck on this machine`)
 
   const kind = hub ? 'hub' : 'member'
   return decodeBody(kind, findBody(rest))
 }
 
-const lineOf = (invite: Invite | Ticket): string => ('token' in invite ? encodeTicket(invite) : encodeInvite(invite))
+const lineOf = (invite: Invite | RoleInvite): string =>
+  'token' in invite ? encodeRoleInvite(invite) : encodeInvite(invite)
 
 const tooLong = 'this text is too long to be an invite'
 const severalInvites = 'this text has several invites: paste only the one to use'

@@ -20,6 +20,7 @@ const bodyMessage = message<Rotation>(
       members: peers('list of members'),
       excluded: peers('list of excluded members'),
       startedMs: count('time'),
+      // `ticketsSince` is about role invites. It is sent and stored, so it keeps the word of earlier releases.
       roles: maybe(map('roles', { storage: peers('list of storage machines'), ticketsSince: count('generation') })),
       secretHash: maybe(exactBytes('hash', 32)),
     }),

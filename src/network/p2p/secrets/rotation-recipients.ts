@@ -24,13 +24,13 @@ export function nextRotation(
   ledger: RotationLedger,
   { ownSecrets, request, generation }: { ownSecrets: Secrets; request: RotateRequest; generation: number },
 ): Rotation {
-  const { exclude, keepsTickets } = request
+  const { exclude, keepsRoleInvites } = request
   const recipients = possibleRecipients(membership, ledger).filter((peer) => !exclude.includes(peer))
   const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
 
-  // Tickets, the invites of a cluster with roles, are void if they were issued before the generation `ticketsSince`.
-  const keptTicketsSince = keepsTickets ? rotationOf(ownSecrets)?.roles?.ticketsSince : undefined
-  const ticketsSince = keptTicketsSince ?? generation
+  // Role invites are void if they were issued before the generation `ticketsSince`.
+  const keptSince = keepsRoleInvites ? rotationOf(ownSecrets)?.roles?.ticketsSince : undefined
+  const ticketsSince = keptSince ?? generation
 
   return {
     by: membership.self,

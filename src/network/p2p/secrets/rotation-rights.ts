@@ -1,8 +1,7 @@
 // Decides which peers may create, receive and adopt a rotation, the signed replacement of the cluster secret. Pure.
 // Without roles, the rotation's own list of members decides. With roles the ledger (the signed history of roles) does,
 // so that a machine admitted during a rotation is not left out. A "storage" machine never gets the secret, only the
-// network key derived from it. A "ticket" is here an invite to a cluster with roles (invite.ts), not the text with
-// which a guest uses a link.
+// network key derived from it. A "role invite" is an invite to a cluster with roles (invite.ts).
 import type { PeerId } from '../../../core/peer.ts'
 import { may, type Rights } from '../../../core/rights.ts'
 import type { Rotation } from './secrets.ts'
@@ -51,21 +50,21 @@ export function needsReplacing(roles: Roles, rotation: Rotation | undefined, isA
 
 export interface RotateRequest {
   exclude: readonly PeerId[]
-  /** Set for a rotation caused by a change of roles. Any other rotation invalidates all tickets. */
-  keepsTickets?: boolean
+  /** Set for a rotation caused by a change of roles. Any other rotation invalidates all role invites. */
+  keepsRoleInvites?: boolean
 }
 
 /**
  * The request for a further rotation after `lost` was replaced by `winner`. It repeats the exclusions and the
- * invalidation of tickets that `winner` lacks. Undefined if there is nothing to repeat.
+ * invalidation of role invites that `winner` lacks. Undefined if there is nothing to repeat.
  */
 export function leftUndone(lost: Rotation, winner: Rotation): RotateRequest | undefined {
   const recipients = [...winner.members, ...(winner.roles?.storage ?? [])]
   const wereConcurrent = lost.generation === winner.generation
   const exclude = wereConcurrent ? lost.excluded.filter((peer) => recipients.includes(peer)) : []
-  // Tickets issued before the generation `ticketsSince` are void, so a higher value invalidates more.
-  const keepsTickets = (lost.roles?.ticketsSince ?? 0) <= (winner.roles?.ticketsSince ?? 0)
+  // Role invites issued before the generation `ticketsSince` are void, so a higher value invalidates more.
+  const keepsRoleInvites = (lost.roles?.ticketsSince ?? 0) <= (winner.roles?.ticketsSince ?? 0)
 
-  if (exclude.length === 0 && keepsTickets) return undefined
-  return { exclude, keepsTickets }
+  if (exclude.length === 0 && keepsRoleInvites) return undefined
+  return { exclude, keepsRoleInvites }
 }

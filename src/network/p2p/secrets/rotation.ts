@@ -74,7 +74,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   #stopListening = () => {}
   /** Members that are known to have the current secret. */
   readonly #upToDate = new Set<PeerId>()
-  /** Set if our rotation lost to a concurrent one that lacks its exclusions or its invalidation of tickets. */
+  /** Set if our rotation lost to a concurrent one that lacks its exclusions or its invalidation of role invites. */
   #rotationToRepeat: RotateRequest | undefined
   /**
    * For each former admin, the generation of its rotation that we refused. Our next rotation must have a higher
@@ -167,7 +167,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     if (repeated) return repeated
 
     const isRepairDue = this.#advanceRepairTimer()
-    return isRepairDue ? { exclude: [], keepsTickets: true } : undefined
+    return isRepairDue ? { exclude: [], keepsRoleInvites: true } : undefined
   }
 
   /**

@@ -66,7 +66,8 @@ export interface Rotation {
   /** The author's wall-clock time. */
   startedMs: number
   /**
-   * Set once roles are in use. `storage` peers get the network key. Tickets before generation `ticketsSince` are void.
+   * Set once roles are in use. `storage` peers get the network key. Role invites before generation `ticketsSince` are
+   * void.
    */
   roles?: { storage: readonly PeerId[]; ticketsSince: number } | undefined
   /** SHA-256 of the secret. Set only in the form for storage machines, where `secret` holds the network key. */

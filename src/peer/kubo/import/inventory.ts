@@ -2,7 +2,7 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'
-import type { FingerprintSet } from '../../../content/store/marks.ts'
+import type { FingerprintSet } from '../../../content/store/mark-sets.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { parseIpnsName } from '../../../core/ipns-name.ts'
 import type { PeerId } from '../../../core/peer.ts'

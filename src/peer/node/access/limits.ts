@@ -1,16 +1,16 @@
-// The limits and times of tickets, each with its reason. A ticket is an invite that a joining machine redeems at the
+// The limits and times of role invites, each with its reason. A joining machine redeems such an invite at the
 // machine that issued it. The limits of the connection for that are in src/network/p2p/door.
 
-export const ticketLimits = {
-  /** The most tickets that an issuer stores. An `invite` without options adds one that lasts until `rotate`. */
+export const roleInviteLimits = {
+  /** The most role invites that an issuer stores. An `invite` without options adds one that lasts until `rotate`. */
   storedMax: 4_096,
   /**
-   * How long a ticket that no longer works is remembered, counted from its expiry or else its creation, so that a late
-   * attempt can be refused with the reason.
+   * How long a role invite that no longer works is remembered, counted from its expiry or else its creation, so that a
+   * late attempt can be refused with the reason.
    */
   rememberMs: 30 * 86_400_000,
   /**
-   * Default lifetime of a ticket that grants folders: long enough to set up a laptop, and short enough that a ticket
+   * Default lifetime of a role invite that grants folders: long enough to set up a laptop, and short enough that one
    * found in an old email has expired.
    */
   grantingMs: 2 * 86_400_000,

@@ -1,4 +1,4 @@
-// The joining machine's side of a ticket, an invite that must be redeemed at the machine that issued it. It reaches
+// The joining machine's side of a role invite, which must be redeemed at the machine that issued it. It reaches
 // that issuer, and gets the key for its role and the ledger (the signed history of roles). It changes nothing in the
 // home directory. To knock is to connect to a machine's door, its listener for peers that lack the cluster secret.
 import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
@@ -15,14 +15,14 @@ import { knock, knockThrough } from '../../../network/p2p/door/knock.ts'
 import { NetError } from '../../../network/p2p/errors.ts'
 import { newIdentity } from '../../../network/p2p/identity.ts'
 import { openHost } from '../../../network/p2p/open-host.ts'
-import type { Ticket } from '../../../network/p2p/secrets/invite.ts'
+import type { RoleInvite } from '../../../network/p2p/secrets/invite.ts'
 import { openRotation } from '../../../network/p2p/secrets/rotation-message.ts'
 import { keyOfRotation, type Secrets, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
 import { Ed25519Signer } from '../../../network/p2p/signer.ts'
 import { NodeError } from '../../home/errors.ts'
-import { ticketLimits } from './limits.ts'
-import { redeemAnswers, redeemRequests, redemptionBytes, ticketProtocol } from './ticket-messages.ts'
-import type { Refusal } from './ticket-rules.ts'
+import { roleInviteLimits } from './limits.ts'
+import { redeemAnswers, redeemProtocol, redeemRequests, redemptionBytes } from './role-invite-messages.ts'
+import type { Refusal } from './role-invite-rules.ts'
 
 export interface RedeemDeps {
   clock: Clock
@@ -36,42 +36,42 @@ export interface Redeemed {
 }
 
 /** Throws INVITE_INVALID unless all addresses name one peer. */
-export function issuerOf({ addresses }: Ticket): PeerId {
+export function issuerOf({ addresses }: RoleInvite): PeerId {
   const [issuer, ...others] = new Set(addresses.map((address) => peerOfAddress(parseAddress(address))))
   if (issuer && others.length === 0) return issuer
   throw new NetError('INVITE_INVALID', 'this invite has no address of the machine that issued it; ask for a new one')
 }
 
 /**
- * Exchanges a ticket for the cluster's secrets and ledger. Returns undefined, without using up the ticket, if the
+ * Exchanges a role invite for the cluster's secrets and ledger. Returns undefined, without using up the invite, if the
  * cluster has forgotten this identity. Throws INVITE_REFUSED, JOIN_UNREACHED.
  */
 export async function redeem(
   deps: RedeemDeps,
-  ticket: Ticket,
+  invite: RoleInvite,
   { identity, ...options }: Abortable & { identity: Uint8Array },
 ): Promise<Redeemed | undefined> {
   await using scope = new Scope()
-  const channel = await reachIssuer(deps, ticket, scope, options)
-  return await redeemOver(channel, ticket, { ...options, clock: deps.clock, signer: new Ed25519Signer(identity) })
+  const channel = await reachIssuer(deps, invite, scope, options)
+  return await redeemOver(channel, invite, { ...options, clock: deps.clock, signer: new Ed25519Signer(identity) })
 }
 
 /** Like `redeem`, over a channel to the issuer that is already open. */
 export async function redeemOver(
   channel: Channel,
-  ticket: Ticket,
+  invite: RoleInvite,
   { clock, signer, ...options }: Abortable & { clock: Clock; signer: Signer },
 ): Promise<Redeemed | undefined> {
-  const { token } = ticket
-  const signature = signer.sign(redemptionBytes(issuerOf(ticket), token))
+  const { token } = invite
+  const signature = signer.sign(redemptionBytes(issuerOf(invite), token))
 
   const ask = async (signal: AbortSignal): Promise<Uint8Array | undefined> => {
     await channel.write([frameOf([redeemRequests.encode({ token, peer: signer.self, signature })])], { signal })
     const reader = new ByteReader((readOptions) => channel.read(readOptions))
-    return await reader.frame(ticketLimits.answerBytesMax, { signal })
+    return await reader.frame(roleInviteLimits.answerBytesMax, { signal })
   }
 
-  const bytes = await withDeadline(clock, ticketLimits.redeemMs, 'the answer', ask, options).catch((error) => {
+  const bytes = await withDeadline(clock, roleInviteLimits.redeemMs, 'the answer', ask, options).catch((error) => {
     options.signal?.throwIfAborted()
     throw unreached([error])
   })
@@ -89,17 +89,17 @@ export async function redeemOver(
 
 /**
  * Opens a channel to the issuer, trying all addresses at once. Direct addresses need no network key, so they work even
- * if the cluster secret was replaced after the ticket was issued.
+ * if the cluster secret was replaced after the role invite was issued.
  */
-async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, options: Abortable): Promise<Channel> {
+async function reachIssuer(deps: RedeemDeps, invite: RoleInvite, scope: Scope, options: Abortable): Promise<Channel> {
   const { controller, detach } = linkedController(options.signal)
   const { signal } = controller
 
-  const attempts = knockAtAll(deps, ticket, signal)
-  const relayedAddresses = ticket.addresses.filter(isRelayed)
+  const attempts = knockAtAll(deps, invite, signal)
+  const relayedAddresses = invite.addresses.filter(isRelayed)
   const temporaryHosts = new Scope()
-  if (ticket.networkKey && relayedAddresses.length > 0)
-    attempts.push(openRelayed(deps, { ...ticket, addresses: relayedAddresses }, temporaryHosts, signal))
+  if (invite.networkKey && relayedAddresses.length > 0)
+    attempts.push(openRelayed(deps, { ...invite, addresses: relayedAddresses }, temporaryHosts, signal))
 
   // When the caller is done, close every attempt, including the one that is returned.
   scope.defer(async () => {
@@ -115,20 +115,20 @@ async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, optio
   return await Promise.any(attempts).catch(({ errors }: AggregateError) => {
     options.signal?.throwIfAborted()
 
-    // A machine that has no open tickets does not speak the protocol.
-    const hasNoTickets = errors.some((error) => codeOf(error) === 'PROTOCOL_UNSUPPORTED')
-    throw hasNoTickets ? refused('unknown') : unreached(errors)
+    // A machine that has no open role invites does not speak the protocol.
+    const hasNoInvites = errors.some((error) => codeOf(error) === 'PROTOCOL_UNSUPPORTED')
+    throw hasNoInvites ? refused('unknown') : unreached(errors)
   })
 }
 
 /** Knocks at each direct address: at the issuer's own door, or at that of a member, which forwards to the issuer. */
-function knockAtAll(deps: RedeemDeps, ticket: Ticket, signal: AbortSignal): Promise<Channel>[] {
-  const issuer = issuerOf(ticket)
-  const addresses = new Set([...(ticket.further ?? []), ...ticket.addresses])
+function knockAtAll(deps: RedeemDeps, invite: RoleInvite, signal: AbortSignal): Promise<Channel>[] {
+  const issuer = issuerOf(invite)
+  const addresses = new Set([...(invite.further ?? []), ...invite.addresses])
   const direct = [...addresses].filter((address) => !isRelayed(address))
 
   return direct.map((address) => {
-    const visit = { identity: newIdentity(), address, service: ticketProtocol, signal }
+    const visit = { identity: newIdentity(), address, service: redeemProtocol, signal }
     const isIssuer = peerOfAddress(parseAddress(address)) === issuer
 
     return isIssuer ? knock(deps, visit) : knockThrough(deps, { ...visit, peer: issuer })
@@ -143,13 +143,13 @@ function isRelayed(address: string): boolean {
  * Reaches the issuer through a relay, with only a hub's rights. The identity is temporary: if a peer is running on this
  * home directory, others would otherwise see two machines with one identity.
  */
-async function openRelayed(deps: RedeemDeps, ticket: Ticket, scope: Scope, signal: AbortSignal): Promise<Channel> {
-  const network = { kind: 'private', secrets: secretsOf({ kind: 'hub', bytes: ticket.networkKey! }) } as const
+async function openRelayed(deps: RedeemDeps, invite: RoleInvite, scope: Scope, signal: AbortSignal): Promise<Channel> {
+  const network = { kind: 'private', secrets: secretsOf({ kind: 'hub', bytes: invite.networkKey! }) } as const
   const options = { identity: newIdentity(), listen: [], bootstrap: [], network, mdns: false }
   const host = scope.use(await openHost({ ...deps, log: silentLog, datastore: discardingTable }, options))
 
-  const issuer = { peer: issuerOf(ticket), addresses: [...ticket.addresses] }
-  return await host.network.open(issuer, [ticketProtocol], { signal })
+  const issuer = { peer: issuerOf(invite), addresses: [...invite.addresses] }
+  return await host.network.open(issuer, [redeemProtocol], { signal })
 }
 
 /** A table that stores nothing. The temporary host keeps what it needs in memory. */

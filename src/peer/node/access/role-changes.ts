@@ -126,7 +126,7 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     if (!currentSecrets || !this.#isAdmin) return undefined
     if (!isDue && !needsReplacing(ledger, rotationOf(currentSecrets), false)) return undefined
 
-    const rotated = await rotations.rotate({ exclude: [], keepsTickets: true }, options)
+    const rotated = await rotations.rotate({ exclude: [], keepsRoleInvites: true }, options)
     if (isDue) await table.write([{ delete: dueRow }])
 
     return rotated

@@ -34,14 +34,14 @@ export async function checkAnswers(
     )
 
   if (!Array.isArray(share)) throw new NodeError('REQUEST_INVALID', 'share must be a list of directories')
-  if (share.length > 0 && isStorageTicket(invite))
+  if (share.length > 0 && isStorageInvite(invite))
     throw new NodeError('REQUEST_INVALID', 'this invite is for a storage machine, which has no folders of its own')
 
   if (disk !== undefined) await requireDirectory(disk, false)
   for (const path of share) await requireDirectory(path, mayReceive)
 }
 
-export function isStorageTicket(line: string | undefined): boolean {
+export function isStorageInvite(line: string | undefined): boolean {
   if (line === undefined) return false
 
   const invite = decodeInvite(line.trim())

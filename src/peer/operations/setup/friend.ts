@@ -1,5 +1,5 @@
-// Invites a friend's machine, with a ticket for a storage machine in its own zone. On request it also makes folders
-// private and turns on the rendezvous. It composes `invite`, `folder/set` and `config`.
+// Invites a friend's machine, with a role invite for a storage machine in its own zone. On request it also makes
+// folders private and turns on the rendezvous. It composes `invite`, `folder/set` and `config`.
 
 import type { FriendPreview, Invited, InviteOptions, MemberInfo } from '../../../api/cluster.ts'
 import type { Peer } from '../../../api/operations.ts'
@@ -60,7 +60,9 @@ export async function checkFriend(
   return friendZone
 }
 
-/** Issues the ticket, and then makes folders private, which is irreversible. A failed conversion is only reported. */
+/**
+ * Issues the role invite, and then makes folders private, which is irreversible. A failed conversion is only reported.
+ */
 export async function inviteFriend(peer: Peer, options: InviteOptions): Promise<Invited> {
   const { convert = false, rendezvous, expiresMs, signal, onProgress } = options
   const zone = await checkFriend(peer, options)

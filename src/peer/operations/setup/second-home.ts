@@ -12,7 +12,7 @@ import { NodeError } from '../../home/errors.ts'
 import { chooseFreePorts } from '../../home/free-ports.ts'
 import { Home } from '../../home/home.ts'
 import { secretsIn } from '../../node/join.ts'
-import { isStorageTicket } from './answers.ts'
+import { isStorageInvite } from './answers.ts'
 import { isOwnCluster, machinesIn } from './joining.ts'
 
 export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
@@ -27,7 +27,7 @@ export async function secondHome(
   { invite: line, disk, signal }: SetupOptions,
   open: OpenHome,
 ): Promise<Home | undefined> {
-  if (line === undefined || !isStorageTicket(line) || (await isOwnCluster(peer, line))) return undefined
+  if (line === undefined || !isStorageInvite(line) || (await isOwnCluster(peer, line))) return undefined
   if (!(await isInUse(peer))) return undefined
   await requireRoomBeside(peer, first, disk)
 

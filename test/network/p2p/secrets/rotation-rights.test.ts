@@ -56,12 +56,12 @@ test('the secret of a demoted admin is replaced only while some machine may lack
   assert.equal(needsReplacing(rolesWith({ anna: 'member' }), rotationWith(), false), false)
 })
 
-test('the exclusions and the invalidation of tickets of a rotation that lost a race are repeated', () => {
+test('the exclusions and the invalidation of role invites of a rotation that lost a race are repeated', () => {
   const excluding = rotationWith({ excluded: ['mia', 'store', 'unknown'] })
   const invalidating = rotationWith({ roles: { storage: [], ticketsSince: 5 } })
 
-  assert.deepEqual(leftUndone(excluding, rotationWith()), { exclude: ['mia', 'store'], keepsTickets: true })
-  assert.deepEqual(leftUndone(invalidating, rotationWith()), { exclude: [], keepsTickets: false })
+  assert.deepEqual(leftUndone(excluding, rotationWith()), { exclude: ['mia', 'store'], keepsRoleInvites: true })
+  assert.deepEqual(leftUndone(invalidating, rotationWith()), { exclude: [], keepsRoleInvites: false })
   assert.equal(leftUndone(excluding, rotationWith({ generation: 6 })), undefined)
   assert.equal(leftUndone(rotationWith(), rotationWith()), undefined)
 })

@@ -98,7 +98,7 @@ test('a storage machine hands the network key on to another, and never gets the 
   }
 })
 
-test('an admin replaces a secret that a storage machine knows, and tickets stay valid', async () => {
+test('an admin replaces a secret that a storage machine knows, and role invites stay valid', async () => {
   await using scope = new Scope()
   const { all, clock, assign } = await clusterOf(scope, ['admin', 'member'])
   const [admin, demoted] = all
@@ -130,12 +130,12 @@ test('machines that took the secret of an admin who was demoted meanwhile end wi
   for (const { held } of [loser, member]) assert.deepEqual(held().current, winner.held().current)
 })
 
-test('a rotation that invalidates tickets is repeated if it loses to one that keeps them', async () => {
+test('a rotation that invalidates role invites is repeated if it loses to one that keeps them', async () => {
   await using scope = new Scope()
   const { all, clock } = await clusterOf(scope, ['admin', 'admin'])
   for (const machine of all) machine.isAway = true
   await all[0].rotate()
-  for (const _ of [2, 3]) await all[1].rotate({ keepsTickets: true })
+  for (const _ of [2, 3]) await all[1].rotate({ keepsRoleInvites: true })
   for (const machine of all) machine.isAway = false
   await clock.advance(repairMs)
   for (const { held } of all) assert.equal(rotationOf(held()).roles.ticketsSince, 4)

@@ -4,7 +4,7 @@ import test from 'node:test'
 import { decodeInvite, encodeInvite } from '../../../../src/network/p2p/secrets/invite.ts'
 import { Cluster, eventually, memberAt } from '../../../twins/cluster.ts'
 
-test('a plain invite and a ticket set the zone at once and for the next start', async () => {
+test('a plain invite and a role invite set the zone at once and for the next start', async () => {
   await using cluster = new Cluster()
   const nas = await cluster.start('nas')
   for (const [name, terms] of [

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Grouping } from '../../../../src/content/pins/groups/grouping.ts'
+import { CoverWorker } from '../../../../src/content/pins/groups/cover-worker.ts'
 import { poolFolder } from '../../../../src/lab/sim/pool/workload.ts'
 import { Members } from '../../../../src/network/members/members.ts'
 import { dayMs, fileOf, worldOf } from '../../../content/pool/world.ts'
@@ -45,7 +45,7 @@ for (const isPrivate of [false, true]) {
     const file = fileOf('last', 500_000)
     // Whatever the barrier has not passed on by then is lost.
     const begun = t.mock.method(Members.prototype, 'beginLeave', () => new Promise(() => world[0].cutOff())).mock
-    const stalled = t.mock.method(Grouping.prototype, 'step', async () => ({ next: 'later', delayMs: 1_000 })).mock
+    const stalled = t.mock.method(CoverWorker.prototype, 'step', async () => ({ next: 'later', delayMs: 1_000 })).mock
     world[0].disk.write('letter', file.text, { isPrivate: false })
     const notes = []
     world[0].program.peer.leave({ onProgress: ({ note }) => notes.push(note) }).catch(() => {})

@@ -1,4 +1,4 @@
-// What a holder claims after it has lost a block or run out of disk space. Virtual time.
+// What a holder attests after it has lost a block or run out of disk space. Virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../../../src/base/clock.ts'
@@ -58,7 +58,7 @@ test('repair waits for a withdrawal that another check has begun', async () => {
   assert.ok(!(await world.status(dag, 'a')).holders.includes('b'))
 })
 
-test('damage that was found while no peer ran is not claimed after the start', async () => {
+test('damage that was found while no peer ran is not attested after the start', async () => {
   const { world, dag } = await heldTwice()
   await using _world = world
   await world.stop('b')

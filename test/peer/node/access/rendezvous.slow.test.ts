@@ -1,4 +1,5 @@
-// Joining without an open port, on loopback: through a member that forwards a ticket, and through a DHT that the test starts.
+// Joining without an open port, on loopback: through a member that forwards a role invite, and through a DHT that the
+// test starts.
 // Machines that listen nowhere stand for those behind NAT; test/network/p2p/lab has real NATs.
 import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
@@ -9,14 +10,14 @@ import { isRendezvous } from '../../../../src/core/rendezvous.ts'
 import { forwardService } from '../../../../src/network/p2p/door/forward.ts'
 import { knock, knockThrough } from '../../../../src/network/p2p/door/knock.ts'
 import { newIdentity } from '../../../../src/network/p2p/identity.ts'
-import { decodeInvite, encodeTicket } from '../../../../src/network/p2p/secrets/invite.ts'
-import { ticketProtocol } from '../../../../src/peer/node/access/ticket-messages.ts'
+import { decodeInvite, encodeRoleInvite } from '../../../../src/network/p2p/secrets/invite.ts'
+import { redeemProtocol } from '../../../../src/peer/node/access/role-invite-messages.ts'
 import { bytesOf, Cluster, digest, eventually, MiB, meet, memberAt, offline } from '../../../twins/cluster.ts'
 
 const deps = { clock: systemClock, log: silentLog }
 const checkOf = async ({ peer }) => (await Array.fromAsync(peer.doctor())).find(({ check }) => check === 'rendezvous')
 
-test('a ticket is redeemed through a storage machine, whose door is open only while the issuer is connected', async () => {
+test('a role invite is redeemed through a storage machine, whose door is open only while the issuer is connected', async () => {
   await using machines = new Cluster()
   const laptop = await machines.start('laptop')
   assert.match((await laptop.peer.invite()).disclosure, /IP address/)
@@ -29,12 +30,16 @@ test('a ticket is redeemed through a storage machine, whose door is open only wh
   // The issuer's own address leads to another machine, as a private address does in another home.
   const friend = await machines.start('friend')
   const elsewhere = address.replace(nas.id, laptop.id)
-  await friend.peer.join(encodeTicket({ ...decodeInvite(line), addresses: [elsewhere] }))
+  await friend.peer.join(encodeRoleInvite({ ...decodeInvite(line), addresses: [elsewhere] }))
   await meet(nas, friend)
   assert.equal((await memberAt(laptop, friend.id)).role, 'member')
 
-  const visit = { identity: newIdentity(), address, service: ticketProtocol }
-  await assert.rejects(knockThrough(deps, { ...visit, peer: friend.id }), /cannot forward/, 'it has issued no ticket')
+  const visit = { identity: newIdentity(), address, service: redeemProtocol }
+  await assert.rejects(
+    knockThrough(deps, { ...visit, peer: friend.id }),
+    /cannot forward/,
+    'it has issued no role invite',
+  )
   await laptop.stop()
   const isClosed = () =>
     knock(deps, { ...visit, service: forwardService }).then(

@@ -7,7 +7,7 @@ import { Cluster, eventually, meet, memberAt, proven, secretsAt } from '../../..
 
 const refusal = (message: RegExp) => ({ code: 'ROLE_REFUSED', message })
 
-test('a change to or from storage replaces the key, and leaves tickets open', async () => {
+test('a change to or from storage replaces the key, and leaves role invites open', async () => {
   await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'member' })
@@ -23,7 +23,7 @@ test('a change to or from storage replaces the key, and leaves tickets open', as
   await ben.peer.names.set('a', 'b', { w: 'all' })
   await ben.peer.folders.create('photos')
   await eventually('ben serves the DHT again', async () => (await ann.peer.status()).dhtServers === 1)
-  // The ticket does not lower a role, and still admits others.
+  // The role invite does not lower a role, and still admits others.
   await ben.peer.join(line)
   assert.equal((await memberAt(ann, ben.id)).role, 'admin')
   await (await machines.start('cleo')).peer.join(line)
@@ -44,7 +44,7 @@ test('a rotation that could not be stored is made at the next start', async () =
   await eventually('ben has lost the secret', async () => (await secretsAt(ben)).current.kind === 'storage')
 })
 
-test('nobody is restricted, and no ticket is issued, while the first rotation fails', async () => {
+test('nobody is restricted, and no role invite is issued, while the first rotation fails', async () => {
   await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben')

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { isSettled } from '../../../src/content/pins/groups/maintenance.ts'
+import { isSettled } from '../../../src/content/pins/groups/manifest-rewrites.ts'
 import { hasAllBlocks } from '../../../src/core/walk.ts'
 import { ContentMaker } from '../../../src/lab/sim/pins/content.ts'
 

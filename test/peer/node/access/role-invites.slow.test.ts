@@ -1,19 +1,20 @@
-// Tickets from end to end: which machines are admitted, with which key, and every way in which a ticket stops working.
+// Role invites from end to end: which machines are admitted, with which key, and every way in which a role invite stops
+// working.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import test from 'node:test'
 import fc from 'fast-check'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { roles } from '../../../../src/core/rights.ts'
-import { decodeInvite, encodeTicket } from '../../../../src/network/p2p/secrets/invite.ts'
+import { decodeInvite, encodeRoleInvite } from '../../../../src/network/p2p/secrets/invite.ts'
 import { keysOf } from '../../../../src/network/p2p/secrets/secrets.ts'
-import { decideRedemption } from '../../../../src/peer/node/access/ticket-rules.ts'
+import { decideRedemption } from '../../../../src/peer/node/access/role-invite-rules.ts'
 import { Cluster, eventually, meet, memberAt, offline, secretsAt } from '../../../twins/cluster.ts'
 
 const refusal = (message: RegExp) => ({ code: 'INVITE_REFUSED', message })
 
-test('a ticket admits only while it is open, never lowers a role, and raises one only to a role that the admin named', () => {
-  const tickets = fc.record({
+test('a role invite admits only while it is open, never lowers a role, and raises one only to a role that the admin named', () => {
+  const roleInvites = fc.record({
     role: fc.constantFrom(...roles),
     expiresMs: fc.constantFrom(undefined, 9, 10, 11),
     generation: fc.constantFrom(1, 2),
@@ -23,31 +24,32 @@ test('a ticket admits only while it is open, never lowers a role, and raises one
   })
   const standings = fc.constantFrom(undefined, ...roles, 'left', 'forgotten')
   const rank = (role) => ['storage', 'member', 'admin'].indexOf(role)
-  const property = fc.property(tickets, standings, (ticket, standing) => {
-    const { role } = decideRedemption(ticket, { peer: 'me', standing }, { nowMs: 10, ticketsSince: 2 })
-    const isOpen = (ticket.expiresMs ?? 11) > 10 && ticket.generation === 2 && ticket.usedBy !== 'other'
-    const isNamed = ticket.namesRole ?? ticket.role !== 'admin'
-    const offered = (ticket.usedBy && ticket.isAssigned) || (rank(standing) >= 0 && !isNamed) ? -1 : rank(ticket.role)
+  const property = fc.property(roleInvites, standings, (roleInvite, standing) => {
+    const { role } = decideRedemption(roleInvite, { peer: 'me', standing }, { nowMs: 10, ticketsSince: 2 })
+    const isOpen = (roleInvite.expiresMs ?? 11) > 10 && roleInvite.generation === 2 && roleInvite.usedBy !== 'other'
+    const isNamed = roleInvite.namesRole ?? roleInvite.role !== 'admin'
+    const offered =
+      (roleInvite.usedBy && roleInvite.isAssigned) || (rank(standing) >= 0 && !isNamed) ? -1 : rank(roleInvite.role)
     assert.equal(rank(role), isOpen && standing !== 'forgotten' ? Math.max(offered, rank(standing)) : -1)
   })
   fc.assert(property, { seed: 1, numRuns: 2_000 })
 })
 
-test('a ticket line survives pasting, and has the network key only for a relay', () => {
-  const ticket = { token: new Uint8Array(16).fill(1), role: 'member', networkKey: new Uint8Array(32).fill(2) }
-  const direct = { ...ticket, addresses: ['/ip4/192.0.2.1/tcp/4101/p2p/A'] }
-  const line = encodeTicket(direct)
+test('a role invite line survives pasting, and has the network key only for a relay', () => {
+  const roleInvite = { token: new Uint8Array(16).fill(1), role: 'member', networkKey: new Uint8Array(32).fill(2) }
+  const direct = { ...roleInvite, addresses: ['/ip4/192.0.2.1/tcp/4101/p2p/A'] }
+  const line = encodeRoleInvite(direct)
   assert.match(line, /^potluck2-[\w-]+$/)
   const mail = `Hello,\n> ${line.match(/.{1,30}/g)!.join('\n> ')}\nBye`
   const absent = { zone: undefined, further: undefined, cluster: undefined, grants: undefined }
   assert.deepEqual(decodeInvite(mail), { ...direct, ...absent, networkKey: undefined })
   assert.throws(() => decodeInvite(line.slice(0, -2)), /damaged/)
-  assert.throws(() => decodeInvite(`${line} ${encodeTicket({ ...direct, role: 'admin' })}`), /several/)
-  const relayed = { ...ticket, addresses: ['/ip4/192.0.2.1/tcp/4101/p2p/A/p2p-circuit/p2p/B'] }
-  assert.deepEqual(decodeInvite(encodeTicket(relayed)), { ...relayed, ...absent })
+  assert.throws(() => decodeInvite(`${line} ${encodeRoleInvite({ ...direct, role: 'admin' })}`), /several/)
+  const relayed = { ...roleInvite, addresses: ['/ip4/192.0.2.1/tcp/4101/p2p/A/p2p-circuit/p2p/B'] }
+  assert.deepEqual(decodeInvite(encodeRoleInvite(relayed)), { ...relayed, ...absent })
 })
 
-test('the first ticket replaces the secret, and a storage machine never gets one', async () => {
+test('the first role invite replaces the secret, and a storage machine never gets one', async () => {
   await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben')
@@ -88,7 +90,7 @@ test('the first ticket replaces the secret, and a storage machine never gets one
   assert.equal((await memberAt(store, late.id)).role, 'admin')
 })
 
-test('expired, reused, ended, unknown and unreachable tickets are refused, and change nothing', async (context) => {
+test('expired, reused, ended, unknown and unreachable role invites are refused, and change nothing', async (context) => {
   await using machines = new Cluster()
   const [ann, ben, cleo] = await Promise.all(['ann', 'ben', 'cleo'].map((name) => machines.start(name)))
   const before = await secretsAt(cleo)
@@ -98,7 +100,7 @@ test('expired, reused, ended, unknown and unreachable tickets are refused, and c
   await ben.peer.join(once)
   await ben.peer.join(once)
   await assert.rejects(cleo.peer.join(once), refusal(/has been used/))
-  const forged = encodeTicket({ ...decodeInvite(once), token: new Uint8Array(16) })
+  const forged = encodeRoleInvite({ ...decodeInvite(once), token: new Uint8Array(16) })
   await assert.rejects(cleo.peer.join(forged), refusal(/does not recognize the invite/))
   const later = context.mock.method(systemClock, 'nowMs', () => Date.now() + 61_000)
   await assert.rejects(cleo.peer.join(expiring), refusal(/expired/))
@@ -140,7 +142,7 @@ test('a forgotten machine comes back as a new one, and one with content cannot b
   await (await machines.start('dora')).peer.join(storage)
 })
 
-test('a ticket is redeemed through a hub when its issuer cannot be dialed', async () => {
+test('a role invite is redeemed through a hub when its issuer cannot be dialed', async () => {
   await using machines = new Cluster()
   const [ann, hub] = [await machines.start('ann'), await machines.start('hub', { hub: true })]
   await hub.peer.join((await ann.peer.invite({ hub: true })).line)

@@ -16,7 +16,7 @@ import type { LiveSet } from './live-set.ts'
 import { MissingBlocks } from './missing-blocks.ts'
 import { RetiredBlocks } from './retired-blocks.ts'
 
-export class Upkeep {
+export class UpkeepScheduler {
   readonly locks: LockAnnouncer
   readonly #folder: ReplicatedFolder
   readonly #deps: FolderDeps

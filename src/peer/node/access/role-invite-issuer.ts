@@ -1,9 +1,9 @@
-// Issues tickets, the invites that carry a role, and redeems them. A joining machine has no cluster secret yet, so it
+// Issues role invites and redeems them. A joining machine has no cluster secret yet, so it
 // reaches this machine in one of three ways:
 // - at the door, the listener for peers without that secret;
 // - at the door of another member, which forwards the connection;
-// - through a relay, with the network key from its ticket.
-// The handlers for these routes are registered only once this machine has a stored ticket.
+// - through a relay, with the network key from its role invite.
+// The handlers for these routes are registered only once this machine has a stored role invite.
 //
 // A *rotation* replaces the cluster secret, and starts a new *generation* of it. The signed message of the last
 // rotation is how a joining machine receives the secret.
@@ -28,9 +28,9 @@ import { doorLimits } from '../../../network/p2p/door/limits.ts'
 import type { Host } from '../../../network/p2p/host.ts'
 import {
   clusterCharacters,
-  encodeTicket,
+  encodeRoleInvite,
   grantCharacters,
-  type Ticket,
+  type RoleInvite,
   tokenBytes,
 } from '../../../network/p2p/secrets/invite.ts'
 import type { Rotated } from '../../../network/p2p/secrets/rotation.ts'
@@ -41,13 +41,19 @@ import type { FolderKeys } from '../../../network/rights/keys.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
 import { levelIn } from '../../../network/rights/state.ts'
 import { NodeError } from '../../home/errors.ts'
-import { ticketLimits } from './limits.ts'
+import { roleInviteLimits } from './limits.ts'
 import type { RoleChanges } from './role-changes.ts'
-import { type RedeemAnswer, redeemAnswers, redeemRequests, redemptionBytes, ticketProtocol } from './ticket-messages.ts'
-import { decideRedemption, type IssuedTicket, type IssuerState, type Refusal } from './ticket-rules.ts'
-import { TicketStore } from './ticket-store.ts'
+import {
+  type RedeemAnswer,
+  redeemAnswers,
+  redeemProtocol,
+  redeemRequests,
+  redemptionBytes,
+} from './role-invite-messages.ts'
+import { decideRedemption, type IssuedRoleInvite, type IssuerState, type Refusal } from './role-invite-rules.ts'
+import { RoleInviteStore } from './role-invite-store.ts'
 
-export interface TicketIssuerDeps {
+export interface RoleInviteIssuerDeps {
   host: Pick<Host, 'door' | 'network' | 'signer' | 'secrets'>
   ledger: Ledger
   keys: Pick<FolderKeys, 'handOut'>
@@ -60,24 +66,24 @@ export interface TicketIssuerDeps {
   log: Log
 }
 
-type TicketTerms = Pick<IssuedTicket, 'role' | 'namesRole' | 'expiresMs' | 'once' | 'folders'> &
-  Pick<Ticket, 'zone' | 'further'>
+type RoleInviteTerms = Pick<IssuedRoleInvite, 'role' | 'namesRole' | 'expiresMs' | 'once' | 'folders'> &
+  Pick<RoleInvite, 'zone' | 'further'>
 
-export class TicketIssuer implements AsyncDisposable {
-  readonly #deps: TicketIssuerDeps
-  readonly #store: TicketStore
+export class RoleInviteIssuer implements AsyncDisposable {
+  readonly #deps: RoleInviteIssuerDeps
+  readonly #store: RoleInviteStore
   readonly #turns = new Turns()
   readonly #serving = new Scope()
   #isServing = false
   #isClosed = false
 
-  private constructor(deps: TicketIssuerDeps) {
+  private constructor(deps: RoleInviteIssuerDeps) {
     this.#deps = deps
-    this.#store = new TicketStore(deps.table)
+    this.#store = new RoleInviteStore(deps.table)
   }
 
-  static async open(deps: TicketIssuerDeps): Promise<TicketIssuer> {
-    const issuer = new TicketIssuer(deps)
+  static async open(deps: RoleInviteIssuerDeps): Promise<RoleInviteIssuer> {
+    const issuer = new RoleInviteIssuer(deps)
 
     // A full disk must not keep the peer from starting.
     await issuer.#store.prune(issuer.#state).catch(logged(deps.log, 'delete expired invites'))
@@ -86,9 +92,9 @@ export class TicketIssuer implements AsyncDisposable {
     return issuer
   }
 
-  /** Enables roles if necessary, stores a ticket, and returns the invite. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
+  /** Enables roles if necessary, stores a role invite, and returns its text. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
   async issue(
-    { zone, further, ...terms }: TicketTerms,
+    { zone, further, ...terms }: RoleInviteTerms,
     options: Abortable = {},
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
     const { roles, random } = this.#deps
@@ -96,7 +102,7 @@ export class TicketIssuer implements AsyncDisposable {
 
     return await this.#inTurn(async () => {
       await this.#store.prune(this.#state)
-      if (this.#store.count >= ticketLimits.storedMax)
+      if (this.#store.count >= roleInviteLimits.storedMax)
         throw new NodeError(
           'REQUEST_INVALID',
           `this machine has too many open invites; '${commands.rotate()}' revokes them`,
@@ -114,17 +120,17 @@ export class TicketIssuer implements AsyncDisposable {
   }
 
   /** The line that the user passes to the invited machine. */
-  #lineOf(token: Uint8Array, { role, folders, zone, further }: TicketTerms, key: Secrets['current']): string {
+  #lineOf(token: Uint8Array, { role, folders, zone, further }: RoleInviteTerms, key: Secrets['current']): string {
     const { host, ledger } = this.#deps
     const { networkKey } = keysOf(key)
 
     // The line carries shortened IDs. By `cluster`, the ID of the ledger's first statement, a storage machine
-    // recognizes a ticket of its own cluster, whichever admin issued it. `grants` identifies the granted folders.
+    // recognizes a role invite of its own cluster, whichever admin issued it. `grants` identifies the granted folders.
     const cluster = role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
     const grants = folders?.map((id) => id.slice(-grantCharacters))
 
     const addresses = host.network.addresses()
-    return encodeTicket({ token, role, addresses, networkKey, zone, further, cluster, grants })
+    return encodeRoleInvite({ token, role, addresses, networkKey, zone, further, cluster, grants })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -137,7 +143,7 @@ export class TicketIssuer implements AsyncDisposable {
   }
 
   get #state(): IssuerState {
-    // The oldest generation whose tickets are valid. Before roles are enabled, no ticket is.
+    // The oldest generation whose role invites are valid. Before roles are enabled, no role invite is.
     const ticketsSince = rotationOf(this.#secrets)?.roles?.ticketsSince ?? Number.POSITIVE_INFINITY
     return { nowMs: Math.max(0, Math.round(this.#deps.clock.nowMs())), ticketsSince }
   }
@@ -146,12 +152,12 @@ export class TicketIssuer implements AsyncDisposable {
     if (this.#isServing) return
 
     const { door, network } = this.#deps.host
-    const { streamsMax } = ticketLimits
+    const { streamsMax } = roleInviteLimits
 
     // `accept` tells the door that a visitor is legitimate. A connection of the network needs no such confirmation.
     const answerConnected = (channel: Channel) => this.#answer(channel, () => {})
-    this.#serving.defer(await network.handle(ticketProtocol, { streamsMax }, answerConnected))
-    this.#serving.defer(door.handle(ticketProtocol, (channel, accept) => this.#answer(channel, accept)))
+    this.#serving.defer(await network.handle(redeemProtocol, { streamsMax }, answerConnected))
+    this.#serving.defer(door.handle(redeemProtocol, (channel, accept) => this.#answer(channel, accept)))
 
     const forwarded = { streamsMax: doorLimits.forwardedMax }
     this.#serving.defer(await network.handle(forwardedProtocol, forwarded, (channel) => door.receive(channel)))
@@ -163,7 +169,7 @@ export class TicketIssuer implements AsyncDisposable {
     const { clock, host, members } = this.#deps
 
     const reader = new ByteReader((options) => channel.read(options))
-    const read = (signal: AbortSignal) => reader.frame(ticketLimits.requestBytesMax, { signal })
+    const read = (signal: AbortSignal) => reader.frame(roleInviteLimits.requestBytesMax, { signal })
     const request = await withDeadline(clock, times.callMs, 'reading an invite', read)
     const { token, peer, signature } = redeemRequests.decode(request ?? new Uint8Array(0))
 
@@ -177,15 +183,15 @@ export class TicketIssuer implements AsyncDisposable {
 
   async #redeem(token: Uint8Array, peer: PeerId, accept: () => void): Promise<RedeemAnswer> {
     const { ledger, members, roles, log } = this.#deps
-    const ticket = this.#store.get(token)
+    const invite = this.#store.get(token)
     const state = this.#state
-    if (!ticket) return refused('unknown')
+    if (!invite) return refused('unknown')
     if (!may(ledger, members.self, 'invite')) return refused('no admin')
 
     // The decision is made twice: now, and again when the role is assigned, since the ledger may change in between.
     const decide = () => {
       const standing = members.isForgotten(peer) ? 'forgotten' : ledger.standingOf(peer)
-      return decideRedemption(ticket, { peer, standing }, state)
+      return decideRedemption(invite, { peer, standing }, state)
     }
     const decision = decide()
     if ('refusal' in decision) return refused(decision.refusal)
@@ -195,13 +201,13 @@ export class TicketIssuer implements AsyncDisposable {
 
     accept()
 
-    // Mark the ticket as used first, so that after a crash only the same machine can retry.
-    if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer })
+    // Mark the role invite as used first, so that after a crash only the same machine can retry.
+    if (invite.once) await this.#store.put(token, { ...invite, usedBy: peer })
     await roles.assign(peer, () => roleIn(decide()))
 
     // Skip the grants when a completed redemption is retried, since they may have been revoked in the meantime.
-    if (ticket.folders && !ticket.isAssigned) await this.#grant(ticket.folders, peer)
-    if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer, isAssigned: true })
+    if (invite.folders && !invite.isAssigned) await this.#grant(invite.folders, peer)
+    if (invite.once) await this.#store.put(token, { ...invite, usedBy: peer, isAssigned: true })
 
     // The machine gets no secret if, for example, the last rotation excludes it or it has lost its role meanwhile.
     const rotation = this.#rotationFor(peer)

@@ -17,7 +17,7 @@ import { pinLimits, pinTimes } from './limits.ts'
 
 export type AuditDeps = AuditorDeps
 
-export class AuditWorker implements Worker {
+export class AuditScheduler implements Worker {
   readonly name = 'auditing holders'
   readonly #deps: AuditDeps
   readonly #auditor: Auditor
@@ -78,7 +78,7 @@ export class AuditWorker implements Worker {
 
     // Keep auditing while idle until every pin has had an audit: this machine may never be on when a batch is due.
     const needsAudit = (tracked: TrackedPin): boolean => isInDoubt(tracked) || !Number.isFinite(tracked.auditedAtMs)
-    this.#isUnfinished = coordinated.some((tracked) => needsAudit(tracked) && this.#auditor.isClaimed(tracked))
+    this.#isUnfinished = coordinated.some((tracked) => needsAudit(tracked) && this.#auditor.isAttested(tracked))
     return this.#nextStep(delayMs)
   }
 
@@ -90,8 +90,8 @@ export class AuditWorker implements Worker {
     const coordinated = [...coordinator.coordinated()]
 
     const inDoubt = coordinated.filter(isInDoubt)
-    const claimed = inDoubt.filter((tracked) => this.#auditor.isClaimed(tracked))
-    const chosen = new Set([...oldest(claimed, pinLimits.audited / 2), ...sampled])
+    const attested = inDoubt.filter((tracked) => this.#auditor.isAttested(tracked))
+    const chosen = new Set([...oldest(attested, pinLimits.audited / 2), ...sampled])
 
     if (isRoundDue) {
       const jitter = 0.75 + 0.5 * random.unit()
@@ -141,7 +141,7 @@ export class AuditWorker implements Worker {
     const { holdings, clock } = this.#deps
     const isDue = ({ pin, auditedAtMs }: TrackedPin) =>
       !pin.group || clock.monotonicMs() - auditedAtMs >= groupTimes.auditMs
-    const due = coordinated.filter((tracked) => isDue(tracked) && this.#auditor.isClaimed(tracked))
+    const due = coordinated.filter((tracked) => isDue(tracked) && this.#auditor.isAttested(tracked))
 
     const isHere = ({ key }: TrackedPin) => holdings.get(key)?.isHeld || holdings.ownPin(key) !== undefined
     const here = due.filter(isHere)

@@ -19,10 +19,10 @@ import type { Aliases } from './aliases.ts'
 import type { Catalog } from './catalog.ts'
 import type { Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
-import { FingerprintSet, type Hash } from './marks.ts'
+import { FingerprintSet, type Hash } from './mark-sets.ts'
 import { flagsOf, WalkedNodes } from './walked-nodes.ts'
 
-export interface MarkingDeps {
+export interface MarkPhaseDeps {
   catalog: Catalog
   reader: BlockReader
   linksOf: LinksOf
@@ -37,8 +37,8 @@ interface Visit {
   parent?: Block
 }
 
-export class Marking {
-  readonly #deps: MarkingDeps
+export class MarkPhase {
+  readonly #deps: MarkPhaseDeps
   readonly #options: Abortable & Reporting
   readonly #held: FingerprintSet
   readonly #notHeld: FingerprintSet
@@ -52,7 +52,7 @@ export class Marking {
   /** Absent nodes of pins that have no loss record yet, by the text of their key. */
   readonly unrecordedLosses = new Map<string, Uint8Array>()
 
-  constructor(deps: MarkingDeps, hash: Hash, options: Abortable & Reporting) {
+  constructor(deps: MarkPhaseDeps, hash: Hash, options: Abortable & Reporting) {
     this.#deps = deps
     this.#options = options
     this.#held = new FingerprintSet(hash)

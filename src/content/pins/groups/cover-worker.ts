@@ -22,9 +22,9 @@ import { type Cover, coverState } from './coverage.ts'
 import { FolderPlacement } from './folder-placement.ts'
 import { groupTimes } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
-import { keepUnproven } from './maintenance.ts'
+import { keepUnproven } from './manifest-rewrites.ts'
 import { RecentLeanBlocks } from './recent-lean-blocks.ts'
-import { Upkeep } from './upkeep.ts'
+import { UpkeepScheduler } from './upkeep-scheduler.ts'
 
 /** Reasons for this machine to append blocks that it did not write in this process. */
 interface CoverFacts {
@@ -34,14 +34,14 @@ interface CoverFacts {
   isRecovering: boolean
 }
 
-export class Grouping extends WakeableWorker {
+export class CoverWorker extends WakeableWorker {
   readonly name: string
   /** Notified when all blocks of a state have been found in groups. */
   readonly covered: Listeners<void>
   readonly #folder: ReplicatedFolder
   readonly #deps: FolderDeps
   readonly #set: LiveSet
-  readonly #upkeep: Upkeep
+  readonly #upkeep: UpkeepScheduler
   readonly #placement: FolderPlacement
   readonly #leanBlocks: RecentLeanBlocks
   /** How many states this machine had created (`state.authored`) when the state was last covered. */
@@ -78,7 +78,7 @@ export class Grouping extends WakeableWorker {
 
     this.#isFirstGroupingBlocked = folder.state.roots.whole !== undefined
     this.covered = new Listeners(deps.log, 'the groups of a folder')
-    this.#upkeep = new Upkeep(folder, deps, set)
+    this.#upkeep = new UpkeepScheduler(folder, deps, set)
     this.#placement = new FolderPlacement(folder, deps, set, this.#upkeep)
     this.#leanBlocks = new RecentLeanBlocks(deps, set)
 

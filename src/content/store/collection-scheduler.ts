@@ -17,7 +17,7 @@ import type { Garbage } from './garbage.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
-export interface CollectingDeps {
+export interface CollectionSchedulerDeps {
   store: Pick<Store, 'gc' | 'finishDeletions' | 'usage' | 'garbage' | 'cache'>
   /** Measures the space of the store's disk. */
   space: () => Promise<DiskSpace>
@@ -25,7 +25,7 @@ export interface CollectingDeps {
   log: Log
 }
 
-export interface CollectingOptions {
+export interface CollectionSchedulerOptions {
   /**
    * The size that the store should stay below, not counting blocks in users' files; 0 or undefined for no limit but the
    * disk.
@@ -37,9 +37,9 @@ export interface CollectingOptions {
 /** The due time of work that is not scheduled. */
 const notDueMs = Number.POSITIVE_INFINITY
 
-export class Collecting extends WakeableWorker {
+export class CollectionScheduler extends WakeableWorker {
   readonly name = 'collection'
-  readonly #deps: CollectingDeps
+  readonly #deps: CollectionSchedulerDeps
   #capacity = Number.POSITIVE_INFINITY
   #last: LastCollection
   /** When an explicitly requested collection is due, regardless of free space. */
@@ -49,7 +49,7 @@ export class Collecting extends WakeableWorker {
   #isCollecting = false
   #statusText = 'about to check how full the store is'
 
-  constructor(deps: CollectingDeps, options: CollectingOptions = {}) {
+  constructor(deps: CollectionSchedulerDeps, options: CollectionSchedulerOptions = {}) {
     super()
     this.#deps = deps
     this.capacity = options.capacity

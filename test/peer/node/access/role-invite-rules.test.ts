@@ -1,15 +1,15 @@
-// Whether a ticket can be redeemed, and which role the machine gets.
+// Whether a role invite can be redeemed, and which role the machine gets.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decideRedemption } from '../../../../src/peer/node/access/ticket-rules.ts'
+import { decideRedemption } from '../../../../src/peer/node/access/role-invite-rules.ts'
 
-/** What the machine `mia`, which has this standing, gets for a ticket. */
+/** What the machine `mia`, which has this standing, gets for a role invite. */
 function redeem(changes, standing?) {
-  const ticket = { role: 'member', namesRole: true, generation: 3, isAssigned: false, ...changes }
-  return decideRedemption(ticket, { peer: 'mia', standing }, { nowMs: 100, ticketsSince: 3 })
+  const roleInvite = { role: 'member', namesRole: true, generation: 3, isAssigned: false, ...changes }
+  return decideRedemption(roleInvite, { peer: 'mia', standing }, { nowMs: 100, ticketsSince: 3 })
 }
 
-test('a ticket ends at its expiry time, with a rotation that invalidates it, and when another machine has used it', () => {
+test('a role invite ends at its expiry time, with a rotation that invalidates it, and when another machine has used it', () => {
   assert.deepEqual(redeem({ expiresMs: 101 }), { role: 'member' })
   assert.deepEqual(redeem({ expiresMs: 100 }), { refusal: 'expired' })
   assert.deepEqual(redeem({ generation: 2 }), { refusal: 'rotated' })
@@ -21,18 +21,18 @@ test('a machine that has left can return, but a forgotten one cannot', () => {
   assert.deepEqual(redeem({}, 'forgotten'), { refusal: 'forgotten' })
 })
 
-test('a storage machine cannot redeem a ticket for private folders', () => {
+test('a storage machine cannot redeem a role invite for private folders', () => {
   assert.deepEqual(redeem({ folders: ['diary'] }, 'storage'), { refusal: 'storage' })
   assert.deepEqual(redeem({ folders: ['diary'] }, 'member'), { role: 'member' })
 })
 
-test('a ticket never lowers a role, and raises one only if the admin chose its role', () => {
+test('a role invite never lowers a role, and raises one only if the admin chose its role', () => {
   assert.deepEqual(redeem({ role: 'storage' }, 'admin'), { role: 'admin' })
   assert.deepEqual(redeem({ role: 'member' }, 'storage'), { role: 'member' })
   assert.deepEqual(redeem({ role: 'admin', namesRole: false }, 'storage'), { role: 'storage' })
 })
 
-test('an old ticket for the default role promotes nobody', () => {
+test('an old role invite for the default role promotes nobody', () => {
   assert.deepEqual(redeem({ role: 'admin', namesRole: undefined }, 'storage'), { role: 'storage' })
   assert.deepEqual(redeem({ role: 'member', namesRole: undefined }, 'storage'), { role: 'member' })
 })

@@ -1,5 +1,5 @@
-// What a coordinator knows about one member's copies of dormant pins (see claims.ts), and what follows from that for a
-// single pin. Times are monotonic. Pure.
+// What a coordinator knows about one member's copies of dormant pins (see attestations.ts), and what follows from that
+// for a single pin. Times are monotonic. Pure.
 import { partitionCount } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { provenOf } from '../summary.ts'
@@ -10,7 +10,7 @@ export const partitionState = {
   /** The summaries have yet to be compared. */
   unknown: 0,
   /** The member has the copies that the records list. */
-  claimed: 1,
+  attested: 1,
   /** The summaries differ, so the member must be asked about each pin. */
   differs: 2,
   /** The member has failed audits, so it must prove each pin. */
@@ -20,7 +20,7 @@ export const partitionState = {
 /** The time of an event that has not happened. Every interval has passed since then. */
 export const longAgoMs = Number.NEGATIVE_INFINITY
 
-export interface Claim {
+export interface Attestation {
   /** By partition, a value of `partitionState`. */
   readonly states: Uint8Array
   /** True if some partitions must be compared without waiting for the periodic refresh. */
@@ -40,7 +40,7 @@ export interface Claim {
   refusal?: { answer: HolderAnswer; sizeBytes: number }
 }
 
-export function newClaim(nowMs: number): Claim {
+export function newAttestation(nowMs: number): Attestation {
   return {
     states: new Uint8Array(partitionCount),
     isComparisonDue: true,
@@ -53,20 +53,24 @@ export function newClaim(nowMs: number): Claim {
   }
 }
 
-/** Unknown partitions are always compared, and claimed ones only in the periodic refresh. */
-export function needsComparison(claim: Claim, partition: number, isRefresh: boolean): boolean {
-  const state = claim.states[partition]
-  return state === partitionState.unknown || (isRefresh && state === partitionState.claimed)
+/** Unknown partitions are always compared, and attested ones only in the periodic refresh. */
+export function needsComparison(attestation: Attestation, partition: number, isRefresh: boolean): boolean {
+  const state = attestation.states[partition]
+  return state === partitionState.unknown || (isRefresh && state === partitionState.attested)
 }
 
 /** The answer about one pin that follows from what is known of a member. Undefined if the member has to be asked. */
-export function impliedAnswer(peer: PeerId, claim: Claim, { pin, partition }: TrackedPin): HolderAnswer | undefined {
-  const { provenAtMs, refusal } = claim
+export function impliedAnswer(
+  peer: PeerId,
+  attestation: Attestation,
+  { pin, partition }: TrackedPin,
+): HolderAnswer | undefined {
+  const { provenAtMs, refusal } = attestation
 
   const isListedAsProven = provenOf(pin).includes(peer)
   if (isListedAsProven) {
-    const state = claim.states[partition]
-    if (state === partitionState.claimed) return heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: false })
+    const state = attestation.states[partition]
+    if (state === partitionState.attested) return heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: false })
     if (state === partitionState.suspect) return heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: true })
   }
 

@@ -1,5 +1,5 @@
-// Stores the tickets that this machine has issued, keyed by the hash of their token. They are in the table of members,
-// so they are discarded when the machine leaves its cluster.
+// Stores the role invites that this machine has issued, keyed by the hash of their token. They are in the table of
+// members, so they are discarded when the machine leaves its cluster.
 
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -8,10 +8,10 @@ import { roles } from '../../../core/rights.ts'
 import { count, flag, list, map, maybe, message, peerId, text, word } from '../../../core/shapes.ts'
 import { grantsMax } from '../../../network/p2p/secrets/invite.ts'
 import { NodeError } from '../../home/errors.ts'
-import { ticketLimits } from './limits.ts'
-import { endOf, type IssuedTicket, type IssuerState } from './ticket-rules.ts'
+import { roleInviteLimits } from './limits.ts'
+import { endOf, type IssuedRoleInvite, type IssuerState } from './role-invite-rules.ts'
 
-const ticketCodec = message(
+const roleInviteCodec = message(
   map('ticket', {
     role: word('role', roles),
     issuedMs: count('time'),
@@ -25,10 +25,11 @@ const ticketCodec = message(
   }),
   { refuse: (what) => new NodeError('HOME_INVALID', `a stored invite has ${what}`) },
 )
+// Earlier releases called a role invite a ticket, and the stored keys keep that word.
 const allRows = { from: 'ticket/', to: 'ticket0' }
 const rowOf = (token: Uint8Array): string => allRows.from + Buffer.from(sha256(token)).toString('hex')
 
-export class TicketStore {
+export class RoleInviteStore {
   readonly #table: Table
 
   constructor(table: Table) {
@@ -39,30 +40,30 @@ export class TicketStore {
     return [...this.#table.range(allRows)].length
   }
 
-  get(token: Uint8Array): IssuedTicket | undefined {
+  get(token: Uint8Array): IssuedRoleInvite | undefined {
     const bytes = this.#table.get(rowOf(token))
-    return bytes && ticketCodec.decode(bytes)
+    return bytes && roleInviteCodec.decode(bytes)
   }
 
-  put(token: Uint8Array, ticket: IssuedTicket): Promise<void> {
+  put(token: Uint8Array, invite: IssuedRoleInvite): Promise<void> {
     return this.#table.write([
-      { put: rowOf(token), value: ticketCodec.encode({ namesRole: undefined, folders: undefined, ...ticket }) },
+      { put: rowOf(token), value: roleInviteCodec.encode({ namesRole: undefined, folders: undefined, ...invite }) },
     ])
   }
 
-  /** Deletes used, expired and revoked tickets after `rememberMs`, or at once if `storedMax` tickets are stored. */
+  /** Deletes used, expired and revoked role invites after `rememberMs`, or at once if `storedMax` are stored. */
   async prune(issuer: IssuerState): Promise<void> {
     const all = [...this.#table.range(allRows)]
-    const isFull = all.length >= ticketLimits.storedMax
+    const isFull = all.length >= roleInviteLimits.storedMax
 
-    const isObsolete = (ticket: IssuedTicket): boolean => {
-      if (endOf(ticket, issuer) === undefined) return false
+    const isObsolete = (invite: IssuedRoleInvite): boolean => {
+      if (endOf(invite, issuer) === undefined) return false
 
-      const ageMs = issuer.nowMs - (ticket.expiresMs ?? ticket.issuedMs)
-      return isFull || ageMs > ticketLimits.rememberMs
+      const ageMs = issuer.nowMs - (invite.expiresMs ?? invite.issuedMs)
+      return isFull || ageMs > roleInviteLimits.rememberMs
     }
 
-    const obsoleteRows = all.filter(([, bytes]) => isObsolete(ticketCodec.decode(bytes)))
+    const obsoleteRows = all.filter(([, bytes]) => isObsolete(roleInviteCodec.decode(bytes)))
     if (obsoleteRows.length > 0) await this.#table.write(obsoleteRows.map(([row]) => ({ delete: row })))
   }
 }

@@ -1,14 +1,15 @@
-// The request and the answer with which a ticket is redeemed, each one frame. The request is signed, because through a
-// relay it comes from a temporary identity.
+// The request and the answer with which a role invite is redeemed, each one frame. The request is signed, because
+// through a relay it comes from a temporary identity.
 import type { PeerId } from '../../../core/peer.ts'
 import { bytes, exactBytes, list, map, maps, message, peerId, type TypeOf, word } from '../../../core/shapes.ts'
 import { NetError } from '../../../network/p2p/errors.ts'
 import { tokenBytes } from '../../../network/p2p/secrets/invite.ts'
 import { ledgerLimits } from '../../../network/rights/limits.ts'
-import { ticketLimits } from './limits.ts'
-import { refusals } from './ticket-rules.ts'
+import { roleInviteLimits } from './limits.ts'
+import { refusals } from './role-invite-rules.ts'
 
-export const ticketProtocol = '/potluck/ticket/1'
+/** Earlier releases called a role invite a ticket, and the name of the protocol keeps that word. */
+export const redeemProtocol = '/potluck/ticket/1'
 
 const refuse = (what: string) => new NetError('INVITE_INVALID', `a message about an invite has ${what}`)
 
@@ -20,7 +21,7 @@ export const redeemRequests = message(
 const answer = maps('answer', 'kind', {
   admitted: {
     /** The signed message that introduced the current cluster secret. Storage machines get a reduced variant. */
-    rotation: bytes('rotation', ticketLimits.answerBytesMax),
+    rotation: bytes('rotation', roleInviteLimits.answerBytesMax),
     statements: list('ledger', bytes('statement', ledgerLimits.statementBytesMax), ledgerLimits.statementsMax),
   },
   refused: { refusal: word('reason', refusals) },

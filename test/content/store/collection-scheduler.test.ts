@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import { silentLog } from '../../../src/base/log.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
-import { Collecting } from '../../../src/content/store/collecting.ts'
+import { CollectionScheduler } from '../../../src/content/store/collection-scheduler.ts'
 import { nextCollectionMs, pressure } from '../../../src/content/store/collection-timing.ts'
 import { type DiskSpace, diskSpace } from '../../../src/content/store/disk-space.ts'
 import { storeTimes } from '../../../src/content/store/limits.ts'
@@ -45,7 +45,7 @@ async function collectingStore(work: (world: CollectingWorld) => Promise<void>):
     },
   }
   const deps = { store: counted, space: async () => world.space, clock, log: silentLog }
-  world.collecting = new Collecting(deps, { capacity: 1_000_000 })
+  world.collecting = new CollectionScheduler(deps, { capacity: 1_000_000 })
   const loop = new WorkerLoop({ worker: world.collecting, clock, log: silentLog })
   loop.start()
   await work(world)
@@ -59,7 +59,7 @@ interface CollectingWorld {
   space: DiskSpace
   /** When collections began. */
   startedMs: number[]
-  collecting: Collecting
+  collecting: CollectionScheduler
 }
 
 async function pinned(store: Store, blocks: Block[]): Promise<Block> {
@@ -178,7 +178,10 @@ test('a collection can be stopped midway without harming pinned content', async 
   const store = await openMemoryStore({ disk, linksOf, clock, commit })
   const leaves = Array.from({ length: 10 }, () => blockOf(100_000))
   await pinned(store, leaves)
-  const collecting = new Collecting({ store, space: async () => roomy, clock, log: silentLog }, { capacity: 1_000_000 })
+  const collecting = new CollectionScheduler(
+    { store, space: async () => roomy, clock, log: silentLog },
+    { capacity: 1_000_000 },
+  )
   const loop = new WorkerLoop({ worker: collecting, clock, log: silentLog })
   slow = true
   loop.start()
