@@ -150,7 +150,7 @@ const endingUpload = object({
 export type EndingUpload = TypeOf<typeof endingUpload>
 export const endingUploads = optional(list(endingUpload, 'unfinished multipart uploads, which end with the leave'))
 
-export const zoneWarning = optional(text("present if the zone differs from another member's only in case"))
+export const zoneWarning = optional(text("present if the zone has nearly the same name as another member's"))
 
 export const preview = object({
   change: word(['leave', 'forget', 'zone']),

@@ -49,6 +49,7 @@ const cases: [what: string, args: string[], code: number, sentence: RegExp][] = 
   ['a peer that is needed to pin', ['add', '.'], 6, /no peer is running/],
   ['an invite line with a typo', ['join', 'potluck1-abc'], 2, /this invite is damaged/],
   ['an unknown key', ['config', 'colour'], 2, /no key 'colour'/],
+  ['a mistyped key', ['config', 'repairGrace', '1h'], 2, /did you mean 'repair.grace'/],
   ['a wrong value', ['config', 'api', '0.0.0.0:1'], 2, /loopback/],
   [
     'not a multiaddr to listen on',

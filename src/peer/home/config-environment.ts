@@ -1,5 +1,5 @@
 // Settings from POTLUCK_SET_* variables. Only `potluck start` reads them, and they are never saved.
-import { type Config, type ConfigKey, configKeys, parseSetting } from './config.ts'
+import { type Config, type ConfigKey, configKeys, parseSetting, unknownKeyAdvice } from './config.ts'
 import { NodeError } from './errors.ts'
 
 const prefix = 'POTLUCK_SET_'
@@ -19,8 +19,8 @@ export function settingsIn(env: Readonly<Record<string, string | undefined>>): P
 
     const key = keys.find((name) => variableOf(name) === variable)
     if (!key) {
-      const known = keys.map((name) => variableOf(name).slice(prefix.length)).join(', ')
-      throw new NodeError('CONFIG_INVALID', `${variable} names no setting; ${prefix} can be followed by ${known}`)
+      const advice = unknownKeyAdvice(variable.slice(prefix.length), variableOf)
+      throw new NodeError('CONFIG_INVALID', `${variable} names no setting; ${advice}`)
     }
 
     settings[key] = parseSetting(key, value, variable)

@@ -7,6 +7,7 @@ import { type LogLevel, logLevels } from '../../base/log.ts'
 import { storeLimits } from '../../content/store/limits.ts'
 import { parseEditedJson } from '../../core/input/edited-json.ts'
 import { isLabel } from '../../core/input/names.ts'
+import { similarNames } from '../../core/input/similar.ts'
 import { limits } from '../../core/limits.ts'
 import { exactSize, parseRate, parseSize } from '../../core/units.ts'
 import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
@@ -447,8 +448,20 @@ export async function configure(home: Home, key?: string, value?: string): Promi
 function requireKnownKey(key: string, where: string): asserts key is ConfigKey {
   if (Object.hasOwn(configKeys, key)) return
 
-  const known = Object.keys(configKeys).join(', ')
-  throw new NodeError('CONFIG_INVALID', `${where}: there is no key '${key}'; the keys are ${known}`)
+  throw new NodeError('CONFIG_INVALID', `${where}: there is no key '${key}'; ${unknownKeyAdvice(key)}`)
+}
+
+/** Suggests the keys that `typed` may stand for, written with `spell`, or else says where all keys are listed. */
+export function unknownKeyAdvice(typed: string, spell = (key: string): string => key): string {
+  const keys = Object.keys(configKeys)
+  const similar = similarNames(typed, keys)
+
+  // `grace` and `repair` are both parts of `repair.grace`.
+  const hasPart = (key: string): boolean => similarNames(typed, key.split('.')).length > 0
+  const meant = similar.length > 0 ? similar : keys.filter(hasPart)
+  if (meant.length === 0) return `'${commands.config()}' lists all settings`
+
+  return `did you mean ${meant.map((key) => `'${spell(key)}'`).join(' or ')}?`
 }
 
 /** Parses one setting from text or JSON. Throws CONFIG_INVALID. */

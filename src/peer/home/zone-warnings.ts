@@ -1,19 +1,33 @@
-// Warns of zones whose names differ only in case. They count as two locations when copies are placed, but as one when
-// safety is judged.
+// Warns of zones whose names are nearly equal. They count as two locations when copies are placed. When safety is
+// judged, they count as one only if they differ in nothing but case.
 import * as commands from '../../advice/commands.ts'
 import type { Peer } from '../../api/operations.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { similarNames } from '../../core/input/similar.ts'
 import { type Member, siteOfZone } from '../../core/member.ts'
 import type { Members } from '../../network/members/members.ts'
 
-/** A warning if one of `others` is in a zone that differs from `zone` only in case. */
+/** A warning if one of `others` is in a zone that nearly equals `zone`. */
 export function zoneWarning(zone: string, others: readonly Pick<Member, 'zone' | 'state'>[]): string | undefined {
-  const zones = others.filter(({ state }) => state !== 'left').map((other) => other.zone)
-  const similar = zones.find((other) => other !== zone && siteOfZone(other) === siteOfZone(zone))
+  const present = others.filter(({ state }) => state !== 'left')
+  const zones = present.map((other) => other.zone).filter((other) => other !== zone)
+  const rename = `'${commands.configZone('NAME')}'`
+
+  const sameSite = zones.find((other) => siteOfZone(other) === siteOfZone(zone))
+  if (sameSite !== undefined)
+    return `the zones '${zone}' and '${sameSite}' differ only in case: they count as two when copies are placed, but as one for safety; give each location one name with ${rename}`
+
+  const similar = similarNames(zone, zones).find((other) => numberingOf(other) === numberingOf(zone))
   if (similar === undefined) return undefined
 
-  return `the zones '${zone}' and '${similar}' differ only in case: they count as two when copies are placed, but as one for safety; give each location one name with '${commands.configZone('NAME')}'`
+  return `the zones '${zone}' and '${similar}' have nearly the same name, but count as two locations; if they are one, give it one name with ${rename}`
+}
+
+/** The numbers and single letters in a name. Zones such as `rack1` and `rack2`, or `site-a` and `site-b`, are no typos. */
+function numberingOf(zone: string): string {
+  const words = siteOfZone(zone.normalize('NFKC')).match(/\p{N}+|[\p{L}\p{M}]+/gu) ?? []
+  return words.filter((word) => /^(\p{N}+|.)$/u.test(word)).join(' ')
 }
 
 /** The warning for this machine's zone, or for one to which it would move. */

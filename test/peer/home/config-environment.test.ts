@@ -21,7 +21,8 @@ test('every setting has a variable of its own that a shell can set', () => {
 
 test('the error for an unknown key or an invalid value names the variable', () => {
   for (const [variable, value, message] of [
-    ['POTLUCK_SET_COPYS', '2', /^POTLUCK_SET_COPYS names no setting.*COPIES/],
+    ['POTLUCK_SET_COPYS', '2', /^POTLUCK_SET_COPYS names no setting; 'potluck config' lists all settings$/],
+    ['POTLUCK_SET_COPIS', '2', /^POTLUCK_SET_COPIS names no setting; did you mean 'POTLUCK_SET_COPIES'\?$/],
     ['POTLUCK_SET_COPIES', 'many', /^POTLUCK_SET_COPIES: 'copies' must be a number/],
   ])
     assert.throws(() => settingsIn({ [variable]: value }), { code: 'CONFIG_INVALID', message })

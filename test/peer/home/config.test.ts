@@ -38,7 +38,10 @@ test('settings survive a round trip, and only the owner can read them', async ()
 const bad: [what: string, text: string, sentence: RegExp][] = [
   ['not JSON', '{', /is not JSON/],
   ['not an object', '[1]', /JSON object/],
-  ['an unknown key', '{"lisen":[]}', /no key 'lisen'; the keys are name, listen, api/],
+  ['an unknown key', '{"lisen":[]}', /no key 'lisen'; did you mean 'listen'\?$/],
+  ['a key in camel case', '{"repairGrace":1}', /no key 'repairGrace'; did you mean 'repair.grace'\?$/],
+  ['a part of a key', '{"grace":1}', /no key 'grace'; did you mean 'repair.grace'\?$/],
+  ['a key that resembles none', '{"colour":1}', /no key 'colour'; 'potluck config' lists all settings$/],
   ['a wrong type', '{"mdns":"maybe"}', /'mdns' must be true or false/],
   ['an API for everybody', '{"api":"0.0.0.0:5101"}', /'api' must be a loopback address/],
   ['a newer version', '{"version":99}', /newer potluck/],

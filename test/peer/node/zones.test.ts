@@ -1,6 +1,7 @@
-// Zones that differ only in case get a warning wherever a zone is set.
+// Zones with nearly equal names get a warning wherever a zone is set.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { zoneWarning } from '../../../src/peer/home/zone-warnings.ts'
 import { temporary } from '../../interfaces/library/peers.ts'
 
 const clash = /'küche' and 'Küche' differ only in case/
@@ -22,4 +23,31 @@ test('an invite, a join, a preview and a change of the setting warn of a similar
 
   await second.config('zone', 'küche')
   assert.equal(logged.length, 2)
+})
+
+const warningOf = (zone: string, other: string) => zoneWarning(zone, [{ zone: other, state: 'joined' }])
+
+test('a zone that differs in punctuation, character width or one typo gets a warning', () => {
+  for (const zone of ['home.', 'ｈｏｍｅ', 'hom', 'hoome', 'hmoe', 'hone', 'Homes']) {
+    assert.match(warningOf(zone, 'home') ?? '', /and 'home' have nearly the same name, but count as two/, zone)
+    assert.match(warningOf('home', zone) ?? '', /nearly the same name/, zone)
+  }
+  assert.match(warningOf('rack-1', 'rack1') ?? '', /nearly the same name/)
+})
+
+test('equal, numbered, short and different zones get no warning', () => {
+  const pairs = [
+    'home home',
+    'home home2',
+    'rack1 rack2',
+    'site-a site-b',
+    'eu-1a eu-1b',
+    'nas gas',
+    'east west',
+    '🏠 🏢',
+  ]
+  for (const pair of pairs) {
+    const [zone = '', other = ''] = pair.split(' ')
+    assert.equal(warningOf(zone, other), undefined, pair)
+  }
 })
