@@ -135,6 +135,13 @@ function sayInviteNotes(
 ): void {
   const { hub, role, zone, once } = asked
 
+  // The next step comes first, since it is all that most users need.
+  const grantsFolders = invited.grants !== undefined
+  const admitsOne = once ?? grantsFolders
+  const warning = hub ? 'the invite lets a machine connect and relay' : warningOf(invited.role, admitsOne)
+  const orSetup = hub ? '' : `'${commands.setupWithInvite()}' or `
+  output.say(`run ${orSetup}'${commands.join('INVITE')}' on the other machine; ${warning}`)
+
   if (invited.rotated) sayRotated(output, invited.rotated)
   if (invited.warning) output.say(`warning: ${invited.warning}`)
   if (invited.note) output.say(invited.note)
@@ -151,12 +158,6 @@ function sayInviteNotes(
     )
   if (invited.grants || asked.wereFoldersOffered) output.say(grantsText(invited))
   if (!hub && role !== 'storage') output.say(ticketAdvice.insteadOfInvite)
-
-  const grantsFolders = invited.grants !== undefined
-  const admitsOne = once ?? grantsFolders
-  const warning = hub ? 'the invite lets a machine connect and relay' : warningOf(invited.role, admitsOne)
-  const orSetup = hub ? '' : `'${commands.setupWithInvite()}' or `
-  output.say(`run ${orSetup}'${commands.join('INVITE')}' on the other machine; ${warning}`)
 }
 
 function foldersFlag(values: readonly string[] | undefined): InviteOptions['folders'] {

@@ -276,7 +276,7 @@ function createdText(path: string, isNew: boolean, { network }: Config, secretFi
   const what = network === 'private' ? `a new identity and ${cluster}` : 'a new identity'
   const created = isNew ? `a new home directory in ${path}, with ${what}` : `${what} in ${path}`
 
-  return `created ${created}; if you expected an existing one, stop this peer and check that its disk is mounted`
+  return `created ${created}; that is normal on a first start. If potluck has run here before, stop this peer and check that the disk of its home directory is mounted`
 }
 
 /**

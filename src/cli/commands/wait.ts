@@ -3,6 +3,7 @@
 // that it can report why it is not done.
 
 import { resolve } from 'node:path'
+import type { FindingInfo } from '../../api/findings.ts'
 import { counted } from '../../core/units.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -33,6 +34,12 @@ export const registerWait: Register = (parent) =>
       await output.result(settled, ['done', ...lines].join('\n  '))
 
       const [unsafe] = settled.findings ?? []
-      if (unsafe) output.say(oneLine(`NOT SAFE although the wait has ended: ${unsafe.message}; ${unsafe.mend}`))
+      if (unsafe) output.say(oneLine(unsafeText(unsafe)))
     },
   })
+
+/** Explains how `wait` can be done while `status` does not say that all is safe. */
+function unsafeText({ cause, message, mend }: FindingInfo): string {
+  if (cause === 'onlyMachine') return `no other machine can keep a copy yet, so ${message}; ${mend}`
+  return `potluck has done all that it can for now, but your data is NOT SAFE yet: ${message}; ${mend}`
+}
