@@ -48,3 +48,13 @@ test('a non-member reports no copies, and a stopped machine says how to start it
 test('a machine whose leave was interrupted says so', () => {
   assert.match(shortText({ ...online, leaving: true }), /this machine is leaving.*'potluck leave'/)
 })
+
+test('only on a terminal, status adds what the machine holds in all, also in the units of the page', () => {
+  const status = { ...online, store: { ...store, bytes: 3_145_728 } }
+  assert.match(
+    shortText(status, { isTerminal: true }),
+    /that it offers\n {2}with what was added .* 3\.0 MiB \(3\.1 MB\) in all\n/,
+  )
+  assert.equal(shortText(status), shortText(online))
+  assert.equal(shortText(online, { isTerminal: true }), shortText(online))
+})

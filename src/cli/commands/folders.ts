@@ -13,6 +13,7 @@ import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
 import { durationFlag } from '../typed-flags.ts'
+import { folderNotes } from './count-notes.ts'
 import { keyAdvice, readerLines, registerFolderAccess } from './folder-access.ts'
 import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.ts'
 import { copyLines } from './folder-copies.ts'
@@ -295,6 +296,7 @@ function statusText(info: FolderInfo): string {
     ...mounts.map((mount) => `  ${mountLine(mount)}`),
     ...copyLines(info),
   ]
+  if (process.stdout.isTTY) lines.push(...folderNotes(info))
   if (disk && disk.shared + disk.besides > 0) lines.push(`  ${costs(disk)}`)
 
   lines.push(

@@ -14,6 +14,7 @@ import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pinPage, previewText, unpinnedWarning } from '../pin-text.ts'
+import { storageNotes } from './count-notes.ts'
 import { lockedLines } from './folder-snapshots.ts'
 
 export const registerStatus: Register = (parent) =>
@@ -69,16 +70,17 @@ async function showPreview(context: Context, change: string): Promise<void> {
 }
 
 export async function showStatus(context: Context, status: Status): Promise<void> {
-  const text = context.output.isVerbose ? longText(status) : shortText(status)
+  const isTerminal = process.stdout.isTTY
+  const text = context.output.isVerbose ? longText(status) : shortText(status, { isTerminal })
   await context.output.result(status, await context.adaptAdvice(text))
   await context.warnOfOlderPeer(status.version)
 }
 
 /**
  * The default output, five lines for a healthy member: whether the data is safe, how many machines are online, how much
- * this one stores, how it is reached, and which commands show more.
+ * this one stores, how it is reached, and which commands show more. On a terminal, a note may explain the amount.
  */
-export function shortText(status: Status): string {
+export function shortText(status: Status, { isTerminal = false } = {}): string {
   const { running, safety, members = 0, reachability, troubles = [], store } = status
   const mounts = (status.mounts ?? []).map(mountLine)
   if (!running) return [`${formatSize(store.bytes)} are stored in ${status.home}`, ...mounts, notRunning].join('\n')
@@ -93,7 +95,9 @@ export function shortText(status: Status): string {
 
   if (status.leaving) lines.push(`this machine is leaving the cluster; '${commands.leave()}' finishes that`)
   if (members > 0) lines.push(machinesLine(status))
-  lines.push(storageLine(status), ...backlogLines(status), ...lockedLines(status.locked), ...mounts)
+  lines.push(storageLine(status))
+  if (isTerminal) lines.push(...storageNotes(status))
+  lines.push(...backlogLines(status), ...lockedLines(status.locked), ...mounts)
   if (status.publicGateway) lines.push(`the public gateway is at ${status.publicGateway}`)
   if (reachability) lines.push(reachability.why)
 
