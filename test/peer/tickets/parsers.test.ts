@@ -7,7 +7,7 @@ import { Block, codecs } from '../../../src/core/block.ts'
 import { hasInvite, isForGuest } from '../../../src/core/input/pasted-message.ts'
 import { decodeGuestTicket, encodeGuestTicket } from '../../../src/network/p2p/door/ticket.ts'
 import { withChecksum } from '../../../src/network/p2p/secrets/checked-text.ts'
-import { decodeInvite, encodeInvite, encodeTicket } from '../../../src/network/p2p/secrets/invite.ts'
+import { decodeInvite, encodeInvite, encodeRoleInvite } from '../../../src/network/p2p/secrets/invite.ts'
 import { harmless, localNameOf } from '../../../src/peer/tickets/guest/target.ts'
 import {
   attributeLists,
@@ -93,7 +93,7 @@ test('tickets and invites explain each other, and a name is neither', () => {
     ...['member', 'hub'].map((kind) =>
       encodeInvite({ key: { kind, bytes: new Uint8Array(32) }, generation: 0, addresses: [] }),
     ),
-    encodeTicket({ token: new Uint8Array(16), role: 'member', addresses }),
+    encodeRoleInvite({ token: new Uint8Array(16), role: 'member', addresses }),
   ]
   for (const invite of invites)
     assert.throws(() => decodeGuestTicket(`Here: ${invite}`), /invite, not a ticket.*potluck join/)
