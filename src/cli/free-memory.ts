@@ -3,7 +3,6 @@
 import type { Clock } from '../base/clock.ts'
 import { platform } from '../base/platform.ts'
 import { systemFunction } from '../content/files/system/ffi.ts'
-import { onFullCollection } from './collections.ts'
 
 /**
  * Memory is returned only after this long without a full garbage collection. A busy peer collects more often, and would
@@ -22,13 +21,18 @@ const mallocTrim = systemFunction((ffi): ((keptBytes: bigint) => number) | undef
  */
 export function returnFreeMemory(clock: Clock, trim: () => unknown = () => mallocTrim()?.(0n)): () => void {
   let cancel: (() => void) | undefined
-  const stopWatching = onFullCollection(() => {
+  // Detect full collections by registering an unreachable object, which only a full collection finalizes.
+  const collections = new FinalizationRegistry<undefined>(() => {
     cancel?.()
     cancel = clock.timer(quietMs, trim)
+    awaitCollection()
   })
+  // The registry serves as its own token for unregistering.
+  const awaitCollection = (): void => collections.register({}, undefined, collections)
 
+  awaitCollection()
   return () => {
-    stopWatching()
+    collections.unregister(collections)
     cancel?.()
   }
 }

@@ -23,7 +23,6 @@ import { openRunningPage, showPage } from '../browser.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { returnFreeMemory } from '../free-memory.ts'
-import { growHeapWhileBusy } from '../heap-growth.ts'
 import { loaded } from '../loaded.ts'
 import { logNativeMessages } from '../native-messages.ts'
 import type { Output } from '../output.ts'
@@ -215,7 +214,6 @@ async function start(
 
   if (peer.settings.priority === 'low') scope.defer(lowerPriority(systemClock))
   scope.defer(returnFreeMemory(systemClock))
-  scope.defer(growHeapWhileBusy(systemClock))
 
   await output.result(ready, readyText)
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)

@@ -11,22 +11,13 @@ import { setFlagsFromString } from 'node:v8'
  */
 export const heapFlags: readonly string[] = ['--max-semi-space-size=4']
 
-/**
- * How much the heap may grow between collections. By default it grows to four times the live data, which takes 1 GB for
- * a folder of 100,000 files and saves only 10% of CPU time.
- */
-export const usualGrowthPercent = 25
-
 /** Call it once, before the work begins. */
 export function countBuffersAsHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
-  setHeapGrowth(usualGrowthPercent)
+  // Let the heap grow by only 25% between collections. By default it grows to four times the live data, which takes 1
+  // GB for a folder of 100,000 files and saves only 10% of CPU time.
+  setFlagsFromString('--heap-growing-percent=25')
   // Collect the young generation on one thread. At the size in `heapFlags`, several threads would spend more time on
   // coordination than they save.
   setFlagsFromString('--no-parallel-scavenge')
-}
-
-/** Takes effect at the end of the next full collection. */
-export function setHeapGrowth(percent: number): void {
-  setFlagsFromString(`--heap-growing-percent=${percent}`)
 }
