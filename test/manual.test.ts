@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { posix } from 'node:path'
 import { test } from 'node:test'
+import { wrapProse } from '../tools/wrap-prose.ts'
 import { readTracked, trackedPaths } from './tidy/source.ts'
 
 const paths = await trackedPaths()
@@ -66,6 +67,18 @@ test('the README, guides and concepts stay short', () => {
   const readmeWords = pages.get('README.md').trim().split(/\s+/).length
   assert.ok(readmeWords <= 1300, `the README has ${readmeWords} words`)
   assert.ok(pagesIn(/^docs\/(tutorial|guides|concepts)/).flatMap(([, text]) => text.split(/\s+/)).length < 12_000)
+})
+
+test('prose is wrapped at 120 columns', () => {
+  const unwrapped = [...pages].flatMap(([path, text]) => (wrapProse(text) === text ? [] : path))
+  assert.deepEqual(unwrapped, [], `run 'node tools/wrap-prose.ts ${unwrapped.join(' ')}'`)
+
+  const words = 'word '.repeat(23).trim()
+  const untouched = ['```', `${words} ${words}`, '```', `| ${words} | ${words} |`].join('\n')
+  assert.equal(
+    wrapProse(`- ${words} [a link](to) - end\n${untouched}`),
+    `- ${words}\n  [a link](to) - end\n${untouched}`,
+  )
 })
 
 test('the pages for users have at most 60,000 words', () => {
