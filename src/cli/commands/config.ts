@@ -64,7 +64,7 @@ async function sayWhenItApplies(context: Context, key: ConfigKey): Promise<void>
   if (configKeys[key].atOnce) {
     const condition =
       key === 'presence' ? `, if every member runs 0.3.0 or later; '${commands.doctor()}' checks that` : ''
-    output.say(`the setting applies from now on${condition}`)
+    output.say(`the setting applies from now on, on this machine${condition}`)
   } else {
     const advice = `the setting applies after the next '${commands.start()}'; a running peer keeps the old value`
     output.say(await context.adaptAdvice(advice, 'restart'))

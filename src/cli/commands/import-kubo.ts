@@ -88,8 +88,10 @@ function verdictOf({ complete, left, lackingCopies }: KuboImported): string {
   if (pinCount > 0) reasons.push(`${counted(pinCount, 'pin has', 'pins have')} not moved`)
   if (keyCount > 0) reasons.push(`${counted(keyCount, 'IPNS key has', 'IPNS keys have')} not moved`)
   if (nameCount > 0) reasons.push(`${counted(nameCount, 'IPNS name')} would stop working`)
-  if (lackingCopies > 0)
-    reasons.push(`${counted(lackingCopies, 'pin lacks', 'pins lack')} copies (see '${commands.status()}')`)
+  if (lackingCopies > 0) {
+    const advice = `see '${commands.status()}'; with fewer machines than copies, add one or lower the pins' copies`
+    reasons.push(`${counted(lackingCopies, 'pin lacks', 'pins lack')} copies (${advice})`)
+  }
 
   return `keep Kubo running: ${reasons.join(', and ')}; repeat this command to check again`
 }

@@ -448,7 +448,9 @@ export async function configure(home: Home, key?: string, value?: string): Promi
 function requireKnownKey(key: string, where: string): asserts key is ConfigKey {
   if (Object.hasOwn(configKeys, key)) return
 
-  throw new NodeError('CONFIG_INVALID', `${where}: there is no key '${key}'; ${unknownKeyAdvice(key)}`)
+  // A caller in JavaScript may pass anything as the key.
+  const typed = String(key)
+  throw new NodeError('CONFIG_INVALID', `${where}: there is no key '${typed}'; ${unknownKeyAdvice(typed)}`)
 }
 
 /** Suggests the keys that `typed` may stand for, written with `spell`, or else says where all keys are listed. */

@@ -5,7 +5,7 @@ import type { Peer } from '../../api/operations.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { similarNames } from '../../core/input/similar.ts'
-import { type Member, siteOfZone } from '../../core/member.ts'
+import { defaultZone, type Member, siteOfZone } from '../../core/member.ts'
 import type { Members } from '../../network/members/members.ts'
 
 /** A warning if one of `others` is in a zone that nearly equals `zone`. */
@@ -21,7 +21,8 @@ export function zoneWarning(zone: string, others: readonly Pick<Member, 'zone' |
   const similar = similarNames(zone, zones).find((other) => numberingOf(other) === numberingOf(zone))
   if (similar === undefined) return undefined
 
-  return `the zones '${zone}' and '${similar}' have nearly the same name, but count as two locations; if they are one, give it one name with ${rename}`
+  const note = similar === defaultZone ? ` ('${defaultZone}' is the default zone)` : ''
+  return `the zones '${zone}' and '${similar}' have nearly the same name, but count as two locations${note}; if they are one, give it one name with ${rename}`
 }
 
 /** The numbers and single letters in a name. Zones such as `rack1` and `rack2`, or `site-a` and `site-b`, are no typos. */

@@ -112,7 +112,7 @@ function whyUnfindable(servers: readonly Extract<Report, { kind: 'listening' }>[
     return 'no serving member knows an address at which others reach it; set public.announce there'
   if (hosts.some(({ hasDht }) => hasDht)) return undefined
 
-  const advice = `'${commands.config('public.bootstrap', 'public')}' on a serving member joins the public one`
+  const advice = `'${commands.config('public.bootstrap', 'public')}' on a serving member joins the public one; if that is set, check its connection`
   return `it is served but not announced, because no DHT has been reached; ${advice}`
 }
 
