@@ -41,6 +41,14 @@ const stderrBuffer = systemFunction((ffi) => {
   }
 })
 
+/** Where the messages go. It is undefined until they are first taken from stderr. */
+let currentLog: Log | undefined
+
+function logPending(): void {
+  const text = stderrBuffer()?.take().trim()
+  if (text) currentLog?.debug(`the database library says: ${text}`)
+}
+
 /**
  * Sends such messages to `log` for the rest of the process, at level debug, since the caller of the commit gets the error
  * too. Unless `takesLines` is set, whole lines still go to stderr at once, so the last words before an abort are not lost.
@@ -49,12 +57,11 @@ export function logNativeMessages(log: Log, { takesLines }: { takesLines: boolea
   const buffer = stderrBuffer()
   if (!buffer?.use(takesLines ? buffering.full : buffering.lines)) return
 
-  const logPending = (): void => {
-    const text = buffer.take().trim()
-    if (text !== '') log.debug(`the database library says: ${text}`)
+  if (!currentLog) {
+    afterCommits(logPending)
+    process.once('exit', logPending)
   }
-  afterCommits(logPending)
-  process.once('exit', logPending)
+  currentLog = log
 }
 
 /** For a command that may open a store. It reports a failed commit in its own words. */
