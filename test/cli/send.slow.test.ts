@@ -1,11 +1,13 @@
 // `send` and `get TICKET` as processes, with and without a home directory or a running peer.
 import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { isRendezvous } from '../../src/core/rendezvous.ts'
 import { decodeGuestTicket } from '../../src/network/p2p/door/ticket.ts'
 import { ok } from '../compat/peers.ts'
@@ -124,4 +126,26 @@ test('a pipe goes through `send --once` and `receive`, whose ticket comes from s
     (await Promise.all(ends)).map(([code]) => code),
     [0, 0],
   )
+})
+
+test('`<(command)` is read by the command, and not by the running peer', { skip: !existsSync('/dev/fd') }, async () => {
+  const peer = await program.start('pipes')
+  const launch = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
+  const inBash = (words) =>
+    spawn('bash', ['-c', `exec "$@" ${words}`, 'bash', process.execPath, launch, '--home', peer.home])
+  const outputOf = async (words) => (await text(inBash(words).stdout)).trim()
+
+  const file = await outputOf('add <(printf piped)')
+  assert.equal(await outputOf(`cat ${file}`), 'piped')
+
+  const site = await outputOf(`add ${source}`)
+  const edited = await outputOf(`dir put ${site} <(printf put) new.txt`)
+  assert.equal(await outputOf(`cat ${edited}/new.txt`), 'put')
+
+  const sender = inBash('send --once <(printf sent)')
+  const exit = once(sender, 'exit')
+  const [ticket] = await once(createInterface({ input: sender.stdout }), 'line')
+  assert.equal((await program.run(noHome, ['get', ticket, '-o', '-'])).stdout, 'sent')
+  assert.deepEqual(await exit, [0, null])
+  await peer.end('SIGTERM')
 })

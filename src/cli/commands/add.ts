@@ -1,7 +1,6 @@
 // `potluck add`: adds files, directories and streams to the store. Paths are made absolute here, because the running
 // peer that reads them has another working directory.
 
-import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import * as contentAdvice from '../../advice/content.ts'
 import type { Added, AddOptions } from '../../api/content.ts'
@@ -18,6 +17,7 @@ import { type Action, define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
 import { copiesText } from '../pin-text.ts'
+import { pathOrStream } from '../source.ts'
 
 interface AddFlags {
   reference?: boolean
@@ -71,10 +71,7 @@ const addPaths: Action = async (context, paths, given) => {
 
   await using peer = await peerFor(context, flags)
   const options: AddOptions = { pin, onlyHash, ...addOptionsOf(rest), ...pinOptions }
-  const add = (path: string, how: LongOptions) => {
-    const source = path === '-' ? process.stdin : resolve(path)
-    return peer.add(source, { ...options, ...how })
-  }
+  const add = (path: string, how: LongOptions) => peer.add(pathOrStream(path), { ...options, ...how })
   // Show the copies only if the command has waited for them; otherwise no holder has confirmed one yet.
   const showsCopies = pinOptions.wait !== undefined || Boolean(flags.offload)
 

@@ -1,9 +1,10 @@
 // `potluck dir`: changes a directory by its CID. Each command pins the changed directory, and prints its CID.
-import { resolve } from 'node:path'
+
 import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '../../api/dir.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
 import { type Action, type CommandDoc, define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { namingFlags, namingOptionsOf, pinFlags, pinOptionsOf } from '../pin-flags.ts'
+import { pathOrStream } from '../source.ts'
 
 const flags: NonNullable<CommandDoc['flags']> = [
   ...pinFlags,
@@ -71,7 +72,7 @@ async function put(on: OnPeer, [ref = '', source = '', to = '']: string[], given
   const options = { ...optionsOf(on, given), hidden, ignore, preserveMode, preserveMtime }
 
   // The running peer has another working directory.
-  const content = source === '-' ? process.stdin : resolve(expandPath(source))
+  const content = pathOrStream(expandPath(source))
   await print(on, await on.peer.dir.put(ref, content, to, options))
 }
 

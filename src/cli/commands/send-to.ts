@@ -8,6 +8,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { passwordFlag } from '../ask.ts'
 import type { Context } from '../context.ts'
 import { oneLine } from '../output.ts'
+import { isStdin, pathOrStream } from '../source.ts'
 import { ignoredLines } from './contents-text.ts'
 
 const refusedListedMax = 5
@@ -17,12 +18,12 @@ export async function sendTo(context: Context, paths: string[], flags: Record<st
   const unused = ['expires', 'listen', 'rendezvous', 'once'].find((key) => flags[key] !== undefined)
   if (unused) throw new NodeError('REQUEST_INVALID', `--${unused} cannot be used with --to`)
 
-  const isPiped = paths[0] === '-'
+  const isPiped = isStdin(paths[0]!)
   if (isPiped && flags.to === '-')
     throw new NodeError('REQUEST_INVALID', 'stdin cannot be both the file and the ticket')
 
-  const [path, ...also] = paths.map((given) => resolve(given))
-  const source = isPiped ? process.stdin : path!
+  const source = pathOrStream(paths[0]!)
+  const also = paths.slice(1).map((path) => resolve(path))
   const ticket = flags.to === '-' ? await (await import('../ask-ticket.ts')).askTicket(signal) : String(flags.to)
   const options = {
     ...(also.length > 0 && { also }),
@@ -41,7 +42,7 @@ export async function sendTo(context: Context, paths: string[], flags: Record<st
   }
 
   // A stream has neither a directory nor a time to lose.
-  const uploaded = await upload(!isPiped).catch((error: unknown) => {
+  const uploaded = await upload(typeof source === 'string').catch((error: unknown) => {
     if (codeOf(error) !== 'LINK_FLAT') throw error
     output.warn(`${sentenceOf(error)}: the files will arrive side by side`)
     return upload(false)

@@ -14,6 +14,7 @@ import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { loaded } from '../loaded.ts'
 import { type Output, oneLine } from '../output.ts'
+import { isStdin, isStream, pathOrStream } from '../source.ts'
 import { expiresFlag } from '../typed-flags.ts'
 import { hiddenLines, ignoredLines, specialLines, unreadableLines } from './contents-text.ts'
 import { registerFollow } from './follow.ts'
@@ -21,8 +22,6 @@ import { chooseRendezvous } from './send-rendezvous.ts'
 import { sendTo } from './send-to.ts'
 
 type Flags = Record<string, unknown>
-
-const stdinPaths = ['-', '/dev/stdin']
 
 /** Below the 64 MiB of new buffers that trigger a full garbage collection by default. */
 const largeSendBytes = 32 * 1024 * 1024
@@ -57,12 +56,11 @@ export const registerSend: Register = (parent) => {
     action(context, paths, flags) {
       if (paths.includes('')) throw new NodeError('REQUEST_INVALID', 'the path to send is empty')
 
-      const given = paths.map((path) => (stdinPaths.includes(path) ? '-' : path))
-      if (given.length > 1 && given.includes('-'))
-        throw new NodeError('REQUEST_INVALID', 'stdin cannot be sent together with paths')
+      if (paths.length > 1 && paths.some(isStream))
+        throw new NodeError('REQUEST_INVALID', 'stdin or a pipe cannot be sent together with other paths')
 
       const run = flags.to === undefined ? send : sendTo
-      return run(context, given, flags)
+      return run(context, paths, flags)
     },
   })
 
@@ -86,9 +84,9 @@ async function send(context: Context, paths: string[], flags: Flags): Promise<vo
   if (settings.rendezvous && settings.rendezvous !== 'off')
     output.say(`with the rendezvous, ${disclosureOf(settings.rendezvous)}`)
 
-  const isStdinTaken = paths[0] === '-'
-  const [path, ...also] = paths.map((given) => resolve(given))
-  const source = isStdinTaken ? process.stdin : path!
+  const isStdinTaken = isStdin(paths[0]!)
+  const source = pathOrStream(paths[0]!)
+  const also = paths.slice(1).map((path) => resolve(path))
   const options = {
     ...(also.length > 0 && { also }),
     name: flags.name as string | undefined,
@@ -152,7 +150,7 @@ function reportGuest(output: Output, guest: NonNullable<Sent['guest']>, { size }
     connected: `${who} has connected`,
     delivered: `${who} has received everything`,
     incomplete: `${who} has received all but ${counted(withheld + refused, 'entry', 'entries')}: ${lacks.join(', ')}`,
-    left: `${who} has left with ${part}; the same command resumes there`,
+    left: `${who} has left before the end, last seen at ${part}; the same command resumes there`,
     unconfirmed: `${who} has left after ${part}; its potluck is too old to confirm a delivery`,
   }
   output.say(sentences[state])
