@@ -227,8 +227,12 @@ function offers(used) {
   return {
     name: 'offers',
     setup(build) {
-      build.onResolve({ filter: /^offer:/ }, ({ path }) => ({ path: path.slice('offer:'.length), namespace: 'offer' }))
-      build.onLoad({ filter: /./, namespace: 'offer' }, ({ path }) => {
+      // An offer is CommonJS, and its name must say so: esbuild takes any `.mjs` for an ES module.
+      build.onResolve({ filter: /^offer:/ }, ({ path: specifier }) => {
+        const path = specifier.slice('offer:'.length)
+        return { path: `${path}.cjs`, namespace: 'offer', pluginData: path }
+      })
+      build.onLoad({ filter: /./, namespace: 'offer' }, ({ pluginData: path }) => {
         const source = quote(`./${path}`)
         const names = used.get(path)
         if (!names) return { contents: `module.exports = require(${source})`, resolveDir: root }

@@ -15,7 +15,8 @@ const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
 
 /**
  * Runs the bundle's main part, which loads the other parts when it needs them (see tools/bundle-parts.js). Returns its
- * exports and `keepCompiled`, which saves the code compiled so far to files whose names start with `cachePath`.
+ * exports, `fromPart`, and `keepCompiled`, which saves the code compiled so far to files whose names start with
+ * `cachePath`.
  */
 export function runJoined(filename, cachePath) {
   // Of the flags in src/peer/node/heap.ts, this one can be set now, because it does not invalidate cached code.
@@ -44,7 +45,7 @@ export function runJoined(filename, cachePath) {
   }
 
   const exports = run(main, fromPart)
-  return { ...exports, keepCompiled }
+  return { ...exports, fromPart, keepCompiled }
 }
 
 function compileFurther(name, main, cachePath) {

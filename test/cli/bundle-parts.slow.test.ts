@@ -3,10 +3,11 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 
 const root = join(import.meta.dirname, '../..')
@@ -79,6 +80,22 @@ test(
 test('an error from another part keeps its class, and so its exit code', async () => {
   await using command = launch(['add', '--no-pin', join(top, 'missing')])
   assert.deepEqual(await command.ended, [3, null])
+})
+
+test('every export that a part fetches from another one is offered there', () => {
+  const directory = join(root, 'dist/bundle')
+  const parts = ['main', 'commands', 'send', 'rest'].map((part) => readFileSync(join(directory, `${part}.js`), 'utf8'))
+  const uses = [...parts.join('').matchAll(/\.fromPart\(("\w+","[^"]+","[^"]+")\)/g)].map(([, use]) => use)
+  assert.ok(uses.some((use) => use.includes('WebSocketServer')))
+
+  // The parts run in another process, since their modules would be second copies of those that other tests load.
+  const script = `
+    const { runJoined } = await import(${JSON.stringify(pathToFileURL(join(root, 'src/cli/joined.js')))})
+    const { fromPart } = runJoined(${JSON.stringify(join(directory, 'main.js'))})
+    const uses = [${uses.map((use) => `[${use}]`)}]
+    console.log(JSON.stringify(uses.filter((use) => fromPart(...use) === undefined)))`
+  const missing = execFileSync(process.execPath, ['--input-type=module'], { input: script, encoding: 'utf8' })
+  assert.deepEqual(JSON.parse(missing), [])
 })
 
 // If it fails, an add reads each file on the main thread instead, and only takes three times as long.
