@@ -60,7 +60,7 @@ async function runInThisProcess() {
   // Only the bundle has `keepCompiled`, which saves the code compiled so far for the next start.
   const cannotLoad = (error) => fail((diagnosis) => diagnosis.loadFailure(error))
   const { main, keepCompiled } = await load(cacheDirectory).catch(cannotLoad)
-  await main(keepCompiled)
+  await main(keepCompiled, cannotLoad)
 }
 
 /**

@@ -15,12 +15,13 @@ const frequentCommands = new Map<string, Register>([
   ['status', registerStatus],
 ])
 
-/** Like `main` in main.ts. */
-export async function main(keepCompiled = () => {}): Promise<void> {
+/** Like `main` in main.ts. `cannotLoad` ends the process if the other commands cannot be loaded. */
+export async function main(keepCompiled = () => {}, cannotLoad?: (error: Error) => Promise<never>): Promise<void> {
   const program = programFor(process.argv.slice(2))
   if (program) return await run(program, keepCompiled)
 
-  await (await import('./main.ts')).main(keepCompiled)
+  const all = await import('./main.ts').catch(cannotLoad)
+  await all.main(keepCompiled)
 }
 
 /** A root command that has only what `args` needs; undefined unless they name a frequent command. */
