@@ -5,7 +5,7 @@
 // With --record, a run that passes stores the time of its files in test/costs.tsv.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, getPriority, setPriority, tmpdir } from 'node:os'
 import { join, posix, relative, sep } from 'node:path'
 import slowFiles from './slow-tests.json' with { type: 'json' }
@@ -54,11 +54,12 @@ const concurrency = Math.min(availableParallelism() + 2, 8)
 const costsFile = join(root, 'test/costs.tsv')
 const recorded = readCosts(costsFile)
 const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
-// These start their process again in namespaces of their own, or have a helper that makes and removes a user's home once.
+// Such a file starts its process again in namespaces of its own, and would take a whole batch there.
+const restartsItself = (file: string): boolean =>
+  /enterSandbox|process\.argv\.slice\(1\)/.test(readFileSync(join(root, file), 'utf8'))
+// The helpers of these files enter a sandbox, or make and remove a user's home once.
 const needsProcess = (file: string): boolean =>
-  /^test\/(folders\/real-disks\/|compat\/long-names|interfaces\/page\/home-links|install\/(clone|install|package)\.)/.test(
-    file,
-  )
+  /^test\/(folders\/real-disks\/|install\/(clone|install|package)\.)/.test(file) || restartsItself(file)
 const batches = batchesOf(files, { secondsOf, needsProcess, concurrency })
 
 // The runner sorts its files by name, and gives each a process.
