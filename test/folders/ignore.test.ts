@@ -61,6 +61,21 @@ test('the first scan waits indefinitely for an announced state, and briefly if n
   assert.equal(arrival.afterRound({ hasState: false, isExpected: false }), true)
 })
 
+test('a requested scan waits for the state, but no longer than the first scan does', async () => {
+  const clock = new VirtualClock()
+  const [arriving, missing] = [new Arrival(clock, false), new Arrival(clock, false)]
+  const ended = []
+  void arriving.wait({}).then(() => ended.push('arriving'))
+  void missing.wait({}).then(() => ended.push('missing'))
+  await assert.rejects(missing.wait({ signal: AbortSignal.abort(new Error('stop')) }), /stop/)
+
+  arriving.complete()
+  await clock.advance(folderLimits.arrivalMs - 1)
+  assert.deepEqual(ended, ['arriving'])
+  await clock.advance(1)
+  assert.deepEqual(ended, ['arriving', 'missing'])
+})
+
 test('the globs of add match hidden names and either Unicode form', () => {
   for (const [glob, path] of [
     ['*.env', '.env'],

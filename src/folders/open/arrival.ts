@@ -6,7 +6,7 @@
 // - `firstStateMs`: if no machine has announced a state by then, the folder counts as empty.
 // - `arrivalMs`: if an announced state has not arrived by then, the folder shows as paused.
 // - `firstHeadMs`: an author that shared a non-empty directory is expected to announce its first state by then.
-import type { Abortable } from '../../base/abort.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { Worker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -74,6 +74,16 @@ export class Arrival {
         return this.#isComplete || delayMs <= 0 ? await worker.step(signal) : { next: 'later', delayMs }
       },
     }
+  }
+
+  /** Delays a scan that the user has asked for, as long as `delaying` delays a worker. */
+  async wait({ signal }: Abortable): Promise<void> {
+    const delayMs = folderLimits.arrivalMs - this.#waitedMs
+    if (this.#isComplete || delayMs <= 0) return
+
+    const arrived = () => new Promise<void>((resolve) => this.#waiting.push(resolve))
+    // Ignore a timeout. The scan then reports what it is waiting for.
+    await withDeadline(this.#clock, delayMs, 'the file list', arrived, { signal }).catch(() => signal?.throwIfAborted())
   }
 
   /** The online machines that shared this folder from a non-empty directory, if their first head is still expected. */

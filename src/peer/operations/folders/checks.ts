@@ -25,6 +25,7 @@ export function folderChecks(
     scan: (name, { quick = false, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folder = withDirectory(needFolders().need(name))
+        if (!folder.options.isPaused) await folder.arrival.wait({ signal })
         await folder.disk.scan({ rehash: !quick, signal })
         return await statusOf(folder, signal)
       }),
