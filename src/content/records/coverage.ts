@@ -169,10 +169,15 @@ interface Progress {
   /** The members with which it has compared them after their hand-off ended. */
   readonly finished: Set<PeerId>
   attempts: number
+  /** How many attempts in a row some member has failed, or could not compare all partitions. */
+  failures: number
 }
 
+/** The first attempts after a change of the members may fail only because a connection is still being made. */
+const failuresTolerated = 3
+
 function newProgress(ringKey: string): Progress {
-  return { ringKey, comparedOnce: new Set(), finished: new Set(), attempts: 0 }
+  return { ringKey, comparedOnce: new Set(), finished: new Set(), attempts: 0, failures: 0 }
 }
 
 /** Compares records with each member twice: at once, and again after that member's hand-off has ended. */
@@ -205,6 +210,16 @@ export class CatchUpWorker extends WakeableWorker {
     const isCompared = (peer: PeerId): boolean => ringKey === this.#currentRingKey && comparedOnce.has(peer)
     const liveSources = this.#sources.filter((peer) => membership.member(peer)?.liveness !== 'dead')
     return liveSources.filter((peer) => !isCompared(peer)).length
+  }
+
+  /** True while this store has not caught up, and no absent or failing member prevents that. */
+  get isUnderWay(): boolean {
+    const { membership, layouts, coverage } = this.#deps
+    if (coverage.isCurrent || layouts.lacksCluster || this.#isLeaving) return false
+
+    const { ringKey, failures } = this.#progress
+    if (ringKey === this.#currentRingKey && failures > failuresTolerated) return false
+    return this.#sources.every((peer) => membership.member(peer)?.liveness !== 'dead')
   }
 
   /** True if this peer is leaving the cluster, or has left it. */
@@ -255,6 +270,7 @@ export class CatchUpWorker extends WakeableWorker {
     if (this.#progress.ringKey !== this.#currentRingKey) this.#progress = newProgress(this.#currentRingKey)
     const { ringKey, finished, comparedOnce } = this.#progress
     const sources = this.#sources.filter((peer) => !finished.has(peer))
+    let hasFailed = false
 
     for (const peer of sources) {
       if (membership.member(peer)?.liveness === 'dead') continue
@@ -268,11 +284,15 @@ export class CatchUpWorker extends WakeableWorker {
 
         // A request for no hashes only asks for the member's `copies` setting.
         const { copies } = requireAnswer(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes')
-        if (this.#comparesTooFew(copies)) continue
+        if (this.#comparesTooFew(copies)) {
+          hasFailed = true
+          continue
+        }
 
         await antiEntropy.compareWith(peer, signal)
         finished.add(peer)
       } catch (error) {
+        hasFailed = true
         log.debug(`could not compare records with ${peer}: ${sentenceOf(error)}`)
       }
       if (signal.aborted || ringKey !== this.#currentRingKey) return { next: 'now' }
@@ -280,6 +300,7 @@ export class CatchUpWorker extends WakeableWorker {
 
     if (sources.every((peer) => finished.has(peer))) await coverage.markCurrent()
     this.#progress.attempts++
+    this.#progress.failures = hasFailed ? this.#progress.failures + 1 : 0
     return { next: 'later', delayMs: backOffMs(this.#progress.attempts, strictTimes.retry) }
   }
 }

@@ -415,6 +415,11 @@ export class Records implements AsyncDisposable {
     return this.#components.catchUp.membersToCompare
   }
 
+  /** True while this peer is taking over records after a change of members, and nothing prevents it from finishing. */
+  isCatchingUp(): boolean {
+    return this.#components.catchUp.isUnderWay
+  }
+
   /** Changes the number of owners per key. */
   change({ copies }: Pick<RecordsOptions, 'copies'>): void {
     const { rings, handOff, catchUp, layoutWorker } = this.#components

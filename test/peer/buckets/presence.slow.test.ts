@@ -1,7 +1,10 @@
 // Buckets on real peers while machines sleep or are lost: what the one that stays on does alone, and reads without a majority.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
 import { CoverWorker } from '../../../src/content/pins/groups/cover-worker.ts'
+import { PartitionCoverage } from '../../../src/content/records/coverage.ts'
 import { commitTimes } from '../../../src/folders/commits/limits.ts'
 import { Staging } from '../../../src/folders/commits/staging.ts'
 import { HeadPublisher } from '../../../src/folders/heads/publisher.ts'
@@ -74,6 +77,18 @@ test('a NAS that joins three laptops serves plain and private buckets alone, and
   assert.deepEqual(await read(diary(), '/diary/page'), ['dear', undefined])
   const { folders } = await nas.peer.keys.byId(id)
   await eventually('the private groups have too', async () => (await staged(nas, 'diary', folders)) === 0)
+})
+
+test('wait returns only when a NAS that joins has taken over the records', async (t) => {
+  const { markCurrent } = PartitionCoverage.prototype
+  t.mock.method(PartitionCoverage.prototype, 'markCurrent', async function () {
+    await setTimeout(2_000)
+    await markCurrent.call(this)
+  })
+
+  await using cluster = await servedCluster([sometimes('l1'), sometimes('l2'), sometimes('l3'), { name: 'nas' }])
+  await Promise.all(cluster.slice(0, 3).map((laptop) => laptop.stop()))
+  await writes(cluster[3], 'PUT', '/night')
 })
 
 test('a laptop takes over what it had staged, and goes on after a commit that only the NAS had', async (t) => {

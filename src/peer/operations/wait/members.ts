@@ -33,6 +33,19 @@ export async function memberReasons(
   return isOnlyMember ? [] : [{ kind: 'joining' }]
 }
 
+/**
+ * Whether this machine is still taking over records after a change of the members. Until it has, it cannot tell by
+ * itself that a name or folder does not exist, so it would refuse to create one if the others were switched off.
+ */
+export async function recordReasons(
+  { clock }: Pick<WaitDeps, 'clock'>,
+  online: Online,
+  { sinceMs }: { sinceMs: number },
+): Promise<WaitReason[]> {
+  const isOverdue = clock.monotonicMs() - sinceMs >= waitLimits.catchUpMs
+  return !isOverdue && online.components.records.isCatchingUp() ? [{ kind: 'asking' }] : []
+}
+
 /** Whether offline members delay the change of voters that follows a change of the `presence` setting. */
 export async function votingReasons(online: Online, signal: AbortSignal): Promise<WaitReason[]> {
   const peers = await online.components.records.votes.followPresence({ signal })

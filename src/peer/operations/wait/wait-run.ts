@@ -16,7 +16,7 @@ import { refuseOnStorage } from '../role-guard.ts'
 import { type Check, Checks, unsettled } from './checks.ts'
 import type { WaitDeps } from './deps.ts'
 import { FolderWork } from './folder.ts'
-import { memberReasons, votingReasons } from './members.ts'
+import { memberReasons, recordReasons, votingReasons } from './members.ts'
 import { holdingReasons, PinWork } from './pins.ts'
 
 export class WaitRun {
@@ -40,6 +40,7 @@ export class WaitRun {
     const sinceMs = this.#deps.clock.monotonicMs()
     await this.#checks.poll(() => memberReasons(this.#deps, this.#online, { sinceMs, signal: this.#signal }))
     await this.#checks.poll(() => votingReasons(this.#online, this.#signal))
+    if (!this.#checks.isAnyBlocked) await this.#checks.poll(() => recordReasons(this.#deps, this.#online, { sinceMs }))
 
     const settled =
       name === undefined ? await this.#awaitEverything() : { folders: await this.#awaitNamed(name), pins: 0 }
