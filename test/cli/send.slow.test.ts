@@ -102,7 +102,7 @@ test('a guest hears that the only file has changed, although the sender then exi
   assert.deepEqual([code, await sent.exit], [3, [3, null]])
 })
 
-test('a full stdout is reported in a sentence', { skip: !existsSync('/dev/full') }, async () => {
+test('a full stdout is reported in a sentence', { skip: !existsSync('/dev/full') && 'needs /dev/full' }, async () => {
   await using sent = await begin(noHome, 'send', `${source}/.note`, ...loopback)
   await using full = await open('/dev/full', 'w')
   const child = program.spawn(['--home', noHome, 'get', sent.ticket, '-o', '-'], { stdout: full.fd })
@@ -128,7 +128,9 @@ test('a pipe goes through `send --once` and `receive`, whose ticket comes from s
   )
 })
 
-test('`<(command)` is read by the command, and not by the running peer', { skip: !existsSync('/dev/fd') }, async () => {
+test('`<(command)` is read by the command, and not by the running peer', {
+  skip: !existsSync('/dev/fd') && 'needs /dev/fd',
+}, async () => {
   const peer = await program.start('pipes')
   const launch = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
   const inBash = (words) =>
