@@ -233,8 +233,6 @@ export interface Table {
   range(bounds: { from?: string; to?: string; limit?: number }): Iterable<[key: string, value: Uint8Array]>
   /** All or nothing; resolves when durable. */
   write(operations: TableOperation[], options?: Deferrable): Promise<void>
-  /** Makes releases before 0.6.0 refuse the store that has this table. Resolves when that is durable. */
-  excludeOlderReleases?(): Promise<void>
 }
 
 export interface Deferrable {

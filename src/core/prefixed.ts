@@ -17,7 +17,6 @@ export function prefixed(table: Table, prefix: string): TransactionalTable {
       for (const [key, value] of table.range(bounds)) yield [key.slice(prefix.length), value]
     },
     write: (operations, options) => table.write(operations.map(withPrefix), options),
-    excludeOlderReleases: async () => await table.excludeOlderReleases?.(),
     prepare: (operations) => (table as TransactionalTable).prepare(operations.map(withPrefix)),
   }
 }

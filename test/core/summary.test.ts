@@ -108,19 +108,17 @@ test('a large table is opened without reading a row, and its parts are merged', 
   assertSummarized(again)
 })
 
-test('older releases are excluded only once a summary is stored', async () => {
+test('a summary is stored only once the table has enough rows', async () => {
   const disk = new MemoryDisk()
-  const version = () => disk.maps.get('meta').get('version')
   const { table } = await open(disk, { storedFrom: 2 })
 
   await table.write([put(1, 1)])
   await table.step(signal)
-  assert.equal(version(), 3)
   assert.deepEqual([...table.range({ from: 'summary/', to: 'summary0' })], [])
 
   await table.write([put(2, 1)])
   await table.step(signal)
-  assert.equal(version(), 6)
+  assert.notDeepEqual([...table.range({ from: 'summary/', to: 'summary0' })], [])
 })
 
 test('a recount corrects a wrong summary, and a discarded one is counted at once', async () => {

@@ -52,9 +52,8 @@ export class BlockTotals {
   readonly counts: Counts
   readonly #diskBytes = new Map<string, number>()
 
-  constructor(meta: OrderedMap<number, string>, { hasDisks }: { hasDisks: boolean }) {
+  constructor(meta: OrderedMap<number, string>) {
     this.counts = countsOf((name) => meta.get(name) ?? 0)
-    if (!hasDisks) return
 
     for (const tag of diskTags) {
       const bytes = meta.get(diskPrefix + tag)

@@ -1,24 +1,16 @@
-// Says which catalogs this release can open: the versions of their format, and the limits of the system. A catalog's
-// version is raised only once it uses a feature, so that an older potluck can open it until then.
+// Says which catalogs this release can open: the version of their format, and the limits of the system.
 
 import { platform } from '../../base/platform.ts'
 import { StoreError } from './errors.ts'
 
-export const catalogVersions = {
-  /**
-   * Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Catalogs of earlier versions
-   * are opened in place.
-   */
-  base: 3,
-  /** A disk has been added to the store. */
-  withDisks: 4,
-  /** A table has a stored summary, which an older potluck would leave stale. */
-  withSummaries: 6,
-} as const
-const newestVersion = catalogVersions.withSummaries
+/**
+ * Catalogs of earlier versions are opened in place, and get this one with their first change. Raise it when an older
+ * potluck would misread a home directory, or ignore a restriction that is stored there.
+ */
+export const catalogVersion = 7
 
 export function requireKnownVersion(version: number, directory: string): void {
-  if (version > newestVersion)
+  if (version > catalogVersion)
     throw new StoreError(
       'HOME_TOO_NEW',
       `${directory} was written by a newer potluck; upgrade potluck to that version or later`,

@@ -16,7 +16,7 @@ import { readVarint, varintBytes } from '../../base/frames.ts'
 import { platform } from '../../base/platform.ts'
 import { BlockTotals, type Counts, type Totals } from './block-totals.ts'
 import { headProblem } from './catalog-head.ts'
-import { catalogVersions, requireKnownVersion, requireSupported } from './catalog-support.ts'
+import { catalogVersion, requireKnownVersion, requireSupported } from './catalog-support.ts'
 import { Clones } from './clones.ts'
 import { commitFlusher } from './commit-flush.ts'
 import { CommitQueue, type Transactions } from './commit-queue.ts'
@@ -119,8 +119,8 @@ export class Catalog implements AsyncDisposable {
     this.#meta = root.openDB<number, string>({ name: 'meta' })
     const version = this.#meta.get('version') ?? 1
     requireKnownVersion(version, directory)
-    this.#isFormatCurrent = version >= catalogVersions.base
-    this.#totals = new BlockTotals(this.#meta, { hasDisks: version >= catalogVersions.withDisks })
+    this.#isFormatCurrent = version === catalogVersion
+    this.#totals = new BlockTotals(this.#meta)
     this.counts = this.#totals.counts
 
     const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -222,16 +222,8 @@ export class Catalog implements AsyncDisposable {
     return value && Buffer.from(value).toString()
   }
 
-  async putDiskRegistry(text: string, { hasDisks }: { hasDisks: boolean }): Promise<void> {
-    await this.change(() => {
-      if (hasDisks) this.#raiseVersion(catalogVersions.withDisks)
-      this.tables.put(registryRow, Buffer.from(text))
-    })
-  }
-
-  /** Raises the format version, so that a potluck that does not maintain summaries refuses this catalog. */
-  async excludeOlderReleases(): Promise<void> {
-    await this.change(() => this.#raiseVersion(catalogVersions.withSummaries))
+  async putDiskRegistry(text: string): Promise<void> {
+    await this.change(() => void this.tables.put(registryRow, Buffer.from(text)))
   }
 
   /**
@@ -246,7 +238,7 @@ export class Catalog implements AsyncDisposable {
       const before = this.#totals.copy()
 
       // Raise the version first, because LMDB keeps the changes of work that throws.
-      if (!this.#isFormatCurrent) this.#raiseVersion(catalogVersions.base)
+      if (!this.#isFormatCurrent) this.#meta.put('version', catalogVersion)
       const result = work()
 
       changes = this.#totals.changesSince(before)
@@ -321,10 +313,6 @@ export class Catalog implements AsyncDisposable {
       if (!isCommitted) onFailure?.()
       throw writeError(await reasonOf(error), this.directory)
     }
-  }
-
-  #raiseVersion(version: number): void {
-    if ((this.#meta.get('version') ?? 1) < version) this.#meta.put('version', version)
   }
 
   // Unchanged values are skipped, because writing them would add two pages to the commit.

@@ -4,9 +4,6 @@
 import { storeLimits } from './limits.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
-/** The catalog version that is set when the first slot is used. Older software would treat such blocks as lost. */
-const versionWithSlots = 5
-
 interface Place {
   kind: 'inline'
   slot?: number
@@ -32,7 +29,6 @@ export class InlineBlocks {
     const place: Place = { kind: 'inline' }
     if (this.#blockCount() >= storeLimits.slotsFromBlocks) {
       place.slot = (this.#meta.get('slots') ?? 0) + 1
-      if (place.slot === 1) this.#meta.put('version', Math.max(versionWithSlots, this.#meta.get('version') ?? 0))
       // Save the counter first: LMDB keeps the changes of work that throws, and a slot must never be used twice.
       this.#meta.put('slots', place.slot)
     }

@@ -50,10 +50,6 @@ export class CatalogTable implements TransactionalTable {
     }
   }
 
-  excludeOlderReleases(): Promise<void> {
-    return this.#catalog.excludeOlderReleases()
-  }
-
   #requireShort(key: string): void {
     const sizeBytes = Buffer.byteLength(this.#prefix + key)
     if (sizeBytes > limits.tableKeyBytesMax)

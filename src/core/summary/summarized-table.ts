@@ -226,8 +226,6 @@ export class SummarizedTable extends WakeableWorker implements Table {
   }
 
   async #storeSummary(signal?: AbortSignal): Promise<void> {
-    await this.#deps.table.excludeOlderReleases?.()
-
     // Writes that began earlier carry neither their differences nor their entries in the index.
     this.#appendsDifferences = true
     await Promise.allSettled(this.#inFlight.values())
@@ -293,11 +291,12 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   async #dropStaleEntries(pause: () => Promise<void>): Promise<void> {
     const isStale = (entry: string): boolean => {
-      const row = rowOfDue(entry)
-      const partition = this.#rules.partitionOf(row)
-      if (this.#inFlight.keys().some(({ partitions }) => partitions.has(partition))) return false
+      // A write in flight may be about to make the entry current.
+      const putsEntry = (operation: TableOperation) => 'put' in operation && operation.put === entry
+      if (this.#inFlight.keys().some(({ index }) => index.some(putsEntry))) return false
 
       // The tally is discarded: only the row's current entry is needed.
+      const row = rowOfDue(entry)
       return tallyRow(this.#rules, new Tally(), row, this.get(row), 1) !== entry
     }
 

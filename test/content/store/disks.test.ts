@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto'
 import { cp, mkdir, readdir, readFile, realpath, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { open } from 'lmdb'
 import { openStore } from '../../../src/content/store/open.ts'
 import { deps, node, putAll, raw, withFolder } from './stores.ts'
 
@@ -40,13 +39,6 @@ async function unmount(path) {
   return () => rename(`${path}.away`, path)
 }
 
-async function versionOf(home) {
-  const root = open({ path: join(home, 'catalog'), maxDbs: 12 })
-  const version = root.openDB({ name: 'meta' }).get('version')
-  await root.close()
-  return version
-}
-
 test('large and small blocks are spread over the disks by free space, and only nodes stay in the home', () =>
   withDisks(async ({ home, a, b, reopen }) => {
     const [earlier, blocks] = [some(2, 50_000), [...some(40, 100_000), ...some(300, 2_000)]]
@@ -54,7 +46,6 @@ test('large and small blocks are spread over the disks by free space, and only n
       await using store = await reopen()
       await pinned(store, earlier)
     }
-    assert.equal(await versionOf(home), 3)
     {
       await using store = await reopen()
       await store.diskChanges.add(a, 30e6)
@@ -63,7 +54,6 @@ test('large and small blocks are spread over the disks by free space, and only n
       const root = await pinned(store, blocks)
       assert.equal(store.stats().inlineBytes - before, root.bytes.byteLength)
     }
-    assert.equal(await versionOf(home), 4)
     assert.equal((await filesIn(join(home, 'blocks'))).length, 2)
     await using store = await reopen()
     const [onA, onB] = [(await statusOf(store, a)).usedBytes, (await statusOf(store, b)).usedBytes]

@@ -11,9 +11,8 @@ const blocks = (name, length) => Array.from({ length }, (_, at) => raw(`${name} 
 async function inspect(directory) {
   const root = open({ path: join(directory, 'catalog'), maxDbs: 12 })
   const keys = [...root.openDB({ name: 'inline', encoding: 'binary', keyEncoding: 'binary' }).getKeys()]
-  const version = root.openDB({ name: 'meta' }).get('version')
   await root.close()
-  return { version, rows: keys.length, slots: keys.filter(({ length }) => length === 7).length }
+  return { rows: keys.length, slots: keys.filter(({ length }) => length === 7).length }
 }
 
 test('blocks from before and after the first slot survive restarts, holding and collection', () =>
@@ -24,7 +23,7 @@ test('blocks from before and after the first slot survive restarts, holding and 
     }
     const [early, late, later] = [blocks('early', storeLimits.slotsFromBlocks), blocks('late', 9), blocks('later', 9)]
     await during((store) => putAll(store, early))
-    assert.deepEqual(await inspect(directory), { version: 3, rows: early.length, slots: 0 })
+    assert.deepEqual(await inspect(directory), { rows: early.length, slots: 0 })
     await during((store) => putAll(store, late))
     const kept = [early[0], late[0], late[8], later[0]]
     const root = node(kept.map(({ cid }) => cid))
@@ -39,5 +38,5 @@ test('blocks from before and after the first slot survive restarts, holding and 
       await store.gc()
       for (const { cid, bytes } of kept) assert.deepEqual(Buffer.from((await store.get(cid)).bytes), bytes)
     })
-    assert.deepEqual(await inspect(directory), { version: 5, rows: 5, slots: 4 })
+    assert.deepEqual(await inspect(directory), { rows: 5, slots: 4 })
   }))

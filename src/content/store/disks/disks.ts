@@ -284,7 +284,7 @@ export class Disks {
   change(edit: (registry: Readonly<Registry>) => Registry): Promise<void> {
     return this.#changing.run(async () => {
       const registry = edit(this.#registry)
-      await this.#deps.catalog.putDiskRegistry(JSON.stringify(registry), { hasDisks: registry.disks.length > 0 })
+      await this.#deps.catalog.putDiskRegistry(JSON.stringify(registry))
       await this.#applyRegistry(registry)
       await this.#saveCopy()
       this.changes.emit()
