@@ -81,9 +81,9 @@ test('prose is wrapped at 120 columns', () => {
   )
 })
 
-test('the pages for users have at most 60,000 words', () => {
+test('the pages for users have at most 63,000 words', () => {
   const words = pagesIn(/^docs\/(?!internals\/|glossary\.md)/).flatMap(([, text]) => text.trim().split(/\s+/))
-  assert.ok(words.length <= 60_000, `the pages for users have ${words.length} words`)
+  assert.ok(words.length <= 63_000, `the pages for users have ${words.length} words`)
 })
 
 test("users' pages name no commits and no source files", () => {

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { eachOf } from '../../src/base/parallel.ts'
 import { ok } from '../compat/peers.ts'
-import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
@@ -106,38 +105,4 @@ test('after two of six members are replaced, a quorum read gives the value or is
       await until('all names are read', () => readAll(peer, unread))
     }),
   )
-})
-
-test('beside an earlier release strict writes warn and policies wait for the upgrade', {
-  skip: (await lacksRelease('e252ece')) ?? false,
-}, async () => {
-  await using release = await installRelease('e252ece')
-  await using old = await Program.open(release.launch)
-  await using program = await Program.open()
-  let [a, b] = await old.cluster(['a', 'b'])
-  await allMeet([a, b])
-  await succeeds(a, 'name', 'set', 'lock', '0', '--strict')
-  let { version } = await ok(a, 'name', 'get', 'lock')
-  const take = async (peer, rival) => {
-    const info = await ok(peer, 'name', 'set', 'lock', 'taken', '--if-version', version)
-    await fails(rival, 1, /"code":"VERSION_MISMATCH"/, 'name', 'set', 'lock', 'late', '--if-version', version)
-    version = info.version
-    return info.olderMembers
-  }
-  const upgrade = async (peer) => {
-    await peer.end('SIGTERM')
-    return await program.again(peer.home, peer)
-  }
-  a = await upgrade(a)
-  await succeeds(a, 'name', 'get', 'lock', '-r', 'all')
-  assert.deepEqual(await take(a, b), [b.peerId])
-  await fails(a, 0, /warning: .*upgraded/, 'name', 'get', 'lock', '--strict')
-  await fails(a, 1, /all members upgraded/, 'name', 'policy', 'l/', 'strict')
-  b = await upgrade(b)
-  await succeeds(b, 'name', 'policy', 'l/', 'strict')
-  assert.equal(await take(a, b), undefined)
-  const c = await invited(old, a, 'c')
-  await allMeet([a, b, c])
-  await take(c, a)
-  assert.deepEqual(await take(b, c), [c.peerId])
 })

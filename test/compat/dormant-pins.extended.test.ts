@@ -1,19 +1,18 @@
-// More pins than stay in memory, in a cluster with 0.5.0, which has no summaries. It has more members than copies.
+// More pins than stay in memory, in a cluster with the last release. It has more members than copies.
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { eachOf } from '../../src/base/parallel.ts'
-import { installRelease, lacksRelease } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, lastRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { eventually, Machine, MiB, randomText } from './old-cluster.ts'
 import { ok } from './peers.ts'
 
-const commit = '52f74ba6'
-const skip = (await lacksRelease(commit)) ?? false
+const skip = (await lacksRelease(lastRelease)) ?? false
 
 test('dormant pins and a feed are repaired onto an older member, and survive its upgrade', { skip }, async () => {
-  await using release = await installRelease(commit)
+  await using release = await installRelease(lastRelease)
   await using old = await Program.open(release.launch)
   await using present = await Program.open()
   const machines = [new Machine('old', old), ...['writer', 'second', 'third'].map((name) => new Machine(name, present))]

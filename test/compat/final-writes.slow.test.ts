@@ -1,21 +1,19 @@
-// Two members of 0.6.0 and three of this release: what goes through the newer ones is final on all.
+// Two members of the last release and three of this one: what goes through the newer ones is final on all.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { installRelease, lacksRelease } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, lastRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { ok } from './peers.ts'
-
-const commit = '2ed8f065'
 
 async function call({ api, token }, operation, body) {
   const headers = { authorization: `Bearer ${token}`, accept: 'application/json', 'content-type': 'application/json' }
   return await fetch(new URL(`/api/v1/${operation}`, api), { method: 'POST', headers, body: JSON.stringify(body) })
 }
 
-describe(`five members, two of ${commit}`, { skip: (await lacksRelease(commit)) ?? false }, () => {
+describe(`five members, two of ${lastRelease}`, { skip: (await lacksRelease(lastRelease)) ?? false }, () => {
   const closing = new AsyncDisposableStack()
   after(() => closing.disposeAsync())
   const members = []
@@ -23,7 +21,7 @@ describe(`five members, two of ${commit}`, { skip: (await lacksRelease(commit)) 
   const newer = () => members.filter(({ isOld }) => !isOld)
 
   before(async () => {
-    const old = closing.use(await Program.open(closing.use(await installRelease(commit)).launch))
+    const old = closing.use(await Program.open(closing.use(await installRelease(lastRelease)).launch))
     const present = closing.use(await Program.open())
 
     for (const [at, program] of [old, present, present, old, present].entries()) {

@@ -1,23 +1,21 @@
-// Two members of 0.5.0 and three of this release: more members than copies, so that none owns every record.
+// Two members of the last release and three of this one: more members than copies, so that none owns every record.
 import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
 import { Client, completion } from '../interfaces/s3/harness.ts'
-import { installRelease, lacksRelease } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, lastRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { ok } from './peers.ts'
 
-const commit = '52f74ba6'
-
-describe(`five members, two of ${commit}`, { skip: (await lacksRelease(commit)) ?? false }, () => {
+describe(`five members, two of ${lastRelease}`, { skip: (await lacksRelease(lastRelease)) ?? false }, () => {
   const closing = new AsyncDisposableStack()
   after(() => closing.disposeAsync())
   const members = []
 
   before(async () => {
-    const old = closing.use(await Program.open(closing.use(await installRelease(commit)).launch))
+    const old = closing.use(await Program.open(closing.use(await installRelease(lastRelease)).launch))
     const present = closing.use(await Program.open())
 
     for (const [at, program] of [old, present, present, old, present].entries()) {

@@ -8,7 +8,7 @@ import { enterSandbox } from '../folders/real-disks/sandbox.ts'
 import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
-import { ok, readTree, untilSynced, writeTree } from './peers.ts'
+import { ok, untilSynced, writeTree } from './peers.ts'
 
 const commit = '4c305bd4'
 const skip = (await enterSandbox()) ?? (await lacksRelease(commit)) ?? false
@@ -23,7 +23,7 @@ const says = (peer, pattern, ...args) =>
     { everyMs: 500 },
   )
 
-test('an upgrade repairs a folder with long names, and new ones wait for the last member', { skip }, async (t) => {
+test('an upgrade repairs a folder with long names', { skip }, async (t) => {
   const disk = await Disk.create('exFAT', '64M')
   if (disk.skip) return t.skip(disk.skip)
   await using release = await installRelease(commit)
@@ -47,13 +47,10 @@ test('an upgrade repairs a folder with long names, and new ones wait for the las
   await writeTree(broken[0], { anna: 'meanwhile' })
   await writeTree(broken[1], { ben: 'meanwhile' })
 
+  await ben.end('SIGTERM')
   anna = await restart(anna, present)
-  await writeTree(sound[0], { [long]: 'long', other: 'other' })
-  await says(anna, /255 bytes needs a newer potluck/, 'folder', 'status', 'sound')
-  await untilSynced([sound[1]], ({ other }) => other === 'other')
-  assert.deepEqual(await readTree(sound[1]), { note: 'first', other: 'other' })
-
-  ben = await restart(ben, present)
+  ben = await present.again(ben.home, ben)
+  await writeTree(sound[0], { [long]: 'long' })
   await untilSynced(sound, (files) => files[long] === 'long')
   await untilSynced(broken, (files) => files[long] === 'long' && files.note === 'second' && files.anna && files.ben)
   for (const [file, text] of [

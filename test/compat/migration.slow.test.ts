@@ -1,5 +1,5 @@
-// A cluster of e252ece is upgraded one machine at a time, and its folder and large pin become groups in place. Anna and Ben
-// have the folder open, Carl holds it, and Dora is never upgraded. Each test continues where the one before ended.
+// A cluster of e252ece is upgraded, and its folder and large pin become groups in place. Anna and Ben have the folder
+// open, Carl holds it, and Dora stays switched off. Each test continues where the one before ended.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { PinInfo } from '../../src/api/pins.ts'
@@ -29,10 +29,8 @@ describe(`migrating a cluster of ${commit}`, { skip: (await lacksRelease(commit)
     present = closing.use(await Program.open())
     await fillCluster()
   })
-  test('beside old members the folder and the pin keep working, and new features name those members', checkMixed)
-  test('an absent member also blocks new features', checkAbsent)
+  test('the folder and the pin keep working, and new features wait for an absent member', checkAbsent)
   test('once it is forgotten, content becomes groups in place, despite an absent holder and kills', checkMigration)
-  test('an old machine that joins later syncs a small folder both ways, and reads the pin', checkLateMember)
   test('a holder alone has the pin and all versions, and the old release refuses its home', checkHolder)
 })
 
@@ -45,7 +43,7 @@ async function fillCluster() {
     assert.equal(members.filter(({ state }) => state === 'joined').length, 4)
   })
   draft = await shareFolder(anna, ben, 4 * MiB)
-  await writeTree(old.directory, { film, huge: randomText(capacity + MiB) })
+  await writeTree(old.directory, { film })
   // While it copies, the old release reserves the full size of each state, which can leave no room for the film. A state
   // that it pinned while Ben was fetching wants two copies and only Carl can hold it, so that pin stays `waiting`.
   await eventually('the states have their copies', async () => {
@@ -55,30 +53,27 @@ async function fillCluster() {
   await eventually('Carl has both videos and the film', async () => assert.ok(carl.bytes('blocks') >= 22 * MiB))
 }
 
-async function assertRefused(command: string[], waitsFor: Machine[], code = 'UPGRADE_NEEDED') {
+async function assertRefused(command: string[], waitsFor: Machine[]) {
   const ran = await anna.run(...command)
   assert.notEqual(ran.code, 0, command.join(' '))
-  assert.match(ran.stderr, new RegExp(`${code}.*needs a newer potluck`))
+  assert.match(ran.stderr, /UPGRADE_NEEDED.*needs a newer potluck/)
   const named = [anna, ben, carl, dora].filter(({ peer }) => ran.stderr.includes(peer.peerId))
   assert.deepEqual(...([named, waitsFor].map((some) => some.map(({ name }) => name)) as [string[], string[]]))
 }
 
-async function checkMixed() {
-  await anna.restart('SIGKILL', present)
-  await exchangeEdits([anna, ben])
-  assert.partialDeepStrictEqual(await filmAt(anna), { held: 2, state: 'held' })
-  for (const command of ['folder create new', 'folder set docs --lean', 'folder select docs photos'])
-    await assertRefused(command.split(' '), [ben, carl, dora])
-  await assertRefused(['add', old.path('huge'), '--wait', '1'], [ben, carl, dora], 'COPIES_UNAVAILABLE')
-  await ok(anna, 'pin', 'rm', (await anna.pins()).find(({ label }) => label === 'huge')!.cid, '--now')
-  await ok(anna, 'gc')
-}
-
 async function checkAbsent() {
-  await carl.restart('SIGTERM', present)
-  await ben.restart('SIGTERM', present)
-  await dora.peer.end('SIGKILL')
+  await Promise.all([
+    anna.peer.end('SIGKILL'),
+    ben.peer.end('SIGTERM'),
+    carl.peer.end('SIGTERM'),
+    dora.peer.end('SIGKILL'),
+  ])
+  for (const machine of [anna, ben, carl]) await machine.start(present)
+
   await exchangeEdits([anna, ben])
+  await eventually('the film is held', async () =>
+    assert.partialDeepStrictEqual(await filmAt(anna), { held: 2, state: 'held' }),
+  )
   await assertRefused(['folder', 'create', 'new'], [dora])
   assert.equal((await anna.folder()).replication?.groups, 0)
   assert.equal((await filmAt(anna)).groups, undefined)
@@ -126,18 +121,6 @@ async function checkMigration() {
   }
   assert.deepEqual(await readTree(ben.docs), files)
   await ok(anna, 'folder', 'create', 'new')
-}
-
-async function checkLateMember() {
-  const emil = new Machine('emil', old)
-  await writeTree(`${anna.home}-small`, { first: 'file' })
-  await ok(anna, 'folder', 'share', `${anna.home}-small`, '--name', 'small')
-  await emil.join(anna, 0)
-  await eventually('the folder can be opened', () => emil.api.folders.open('small', `${emil.home}-small`))
-  await exchangeEdits([anna, emil], 'small')
-  assert.ok((await emil.run('cat', cid)).stdout === film)
-  await emil.peer.end('SIGKILL')
-  await ok(anna, 'forget', emil.peer.peerId)
 }
 
 async function checkHolder() {

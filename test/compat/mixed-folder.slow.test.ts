@@ -1,39 +1,38 @@
-// Two-way folders between an earlier release and the present program, one shared by each.
+// Two-way folders between the last release and the present program, one shared by each.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { installRelease, lacksRelease, releases } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, lastRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
-import { hasContents, hasFolders, ok, readTree, untilSynced, writeTree } from './peers.ts'
+import { hasContents, ok, readTree, untilSynced, writeTree } from './peers.ts'
 
 const large = randomBytes(1_200_000).toString('hex')
 const many = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`dir0/${at}`, `file ${at}`]))
 
-for (const commit of releases.filter(hasFolders))
-  test(`folders shared by ${commit} and by the present program sync both ways`, {
-    skip: (await lacksRelease(commit)) ?? false,
-  }, async () => {
-    await using release = await installRelease(commit)
-    await using old = await Program.open(release.launch)
-    await using present = await Program.open()
-    const anna = await old.start('anna')
-    const { line } = await ok(anna, 'invite')
-    await ok({ run: (...args) => present.run(present.path('ben'), args) }, 'join', String(line))
-    const machines = [
-      { program: old, peer: anna },
-      { program: present, peer: await present.start('ben') },
-    ]
-    const folders = [machines, machines.toReversed()].map(([sharer, opener], at) => {
-      const name = `docs${at}`
-      return { name, sharer, opener, roots: [sharer.program.path(name), opener.program.path(name)] }
-    })
-    await Promise.all(folders.map(shareAndEdit))
-    for (const folder of folders) await makeConflict(folder)
-    await Promise.all(folders.map(settleConflict))
+test(`folders shared by ${lastRelease} and by the present program sync both ways`, {
+  skip: (await lacksRelease(lastRelease)) ?? false,
+}, async () => {
+  await using release = await installRelease(lastRelease)
+  await using old = await Program.open(release.launch)
+  await using present = await Program.open()
+  const anna = await old.start('anna')
+  const { line } = await ok(anna, 'invite')
+  await ok({ run: (...args) => present.run(present.path('ben'), args) }, 'join', String(line))
+  const machines = [
+    { program: old, peer: anna },
+    { program: present, peer: await present.start('ben') },
+  ]
+  const folders = [machines, machines.toReversed()].map(([sharer, opener], at) => {
+    const name = `docs${at}`
+    return { name, sharer, opener, roots: [sharer.program.path(name), opener.program.path(name)] }
   })
+  await Promise.all(folders.map(shareAndEdit))
+  for (const folder of folders) await makeConflict(folder)
+  await Promise.all(folders.map(settleConflict))
+})
 
 async function shareAndEdit({ name, sharer, opener, roots }) {
   await writeTree(roots[0], { ...many, large: name + large, gone0: 'zero', gone1: 'one', note: 'base' })
@@ -74,24 +73,23 @@ async function settleConflict({ name, sharer, opener, roots }) {
     await until('the folder is in step', async () => (await ok(peer, 'folder', 'status', name)).state === 'in step')
 }
 
-for (const commit of releases.slice(releases.indexOf('1de55c6')))
-  test(`a machine that joins ${commit} keeps a folder of the same name apart`, {
-    skip: (await lacksRelease(commit)) ?? false,
-  }, async () => {
-    await using release = await installRelease(commit)
-    await using old = await Program.open(release.launch)
-    await using present = await Program.open()
-    const [anna, ben] = await Promise.all([old.start('anna'), present.start('ben', '--name', 'ben')])
-    const [annas, bens, opened] = [old.path('docs'), present.path('docs'), old.path('opened')]
-    await writeTree(annas, { a: 'a' })
-    await writeTree(bens, { b: 'b' })
-    await ok(anna, 'folder', 'share', annas)
-    await ok(ben, 'folder', 'share', bens)
-    await ok(ben, 'join', String((await ok(anna, 'invite')).line))
-    // The answer of `join` has the new name only if the members have answered by then.
-    const isListed = async () => (await anna.run('folder', 'ls')).lines.some(({ name }) => name === 'docs-ben')
-    await until('the folder has its new name', isListed)
-    await ok(anna, 'folder', 'open', 'docs-ben', opened)
-    await untilSynced([bens, opened], (files) => files.b === 'b')
-    assert.deepEqual([await readTree(annas), await readTree(bens)], [{ a: 'a' }, { b: 'b' }])
-  })
+test(`a machine that joins ${lastRelease} keeps a folder of the same name apart`, {
+  skip: (await lacksRelease(lastRelease)) ?? false,
+}, async () => {
+  await using release = await installRelease(lastRelease)
+  await using old = await Program.open(release.launch)
+  await using present = await Program.open()
+  const [anna, ben] = await Promise.all([old.start('anna'), present.start('ben', '--name', 'ben')])
+  const [annas, bens, opened] = [old.path('docs'), present.path('docs'), old.path('opened')]
+  await writeTree(annas, { a: 'a' })
+  await writeTree(bens, { b: 'b' })
+  await ok(anna, 'folder', 'share', annas)
+  await ok(ben, 'folder', 'share', bens)
+  await ok(ben, 'join', String((await ok(anna, 'invite')).line))
+  // The answer of `join` has the new name only if the members have answered by then.
+  const isListed = async () => (await anna.run('folder', 'ls')).lines.some(({ name }) => name === 'docs-ben')
+  await until('the folder has its new name', isListed)
+  await ok(anna, 'folder', 'open', 'docs-ben', opened)
+  await untilSynced([bens, opened], (files) => files.b === 'b')
+  assert.deepEqual([await readTree(annas), await readTree(bens)], [{ a: 'a' }, { b: 'b' }])
+})

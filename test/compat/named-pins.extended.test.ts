@@ -1,4 +1,4 @@
-// The simulation of names that keep their content, in which the member that only stores runs release 0.6.0.
+// The simulation of names that keep their content, in which the member that only stores runs the last release.
 // POTLUCK_SEEDS sets the number of seeds.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -7,16 +7,15 @@ import { pathToFileURL } from 'node:url'
 import { presets } from '../../src/lab/sim/peer/presets.ts'
 import { PeerProgram } from '../../src/lab/sim/peer/program.ts'
 import { peerStoryOf, runPeers } from '../../src/lab/sim/peer/run.ts'
-import { lacksRelease, openRelease } from '../twins/last-release.ts'
+import { lacksRelease, lastRelease, openRelease } from '../twins/last-release.ts'
 
-const commit = '2ed8f065'
 const seedCount = Number(process.env.POTLUCK_SEEDS ?? 4)
 const { peers, steps } = presets.names
 
-test(`names keep their content beside a member of ${commit}`, {
-  skip: (await lacksRelease(commit)) ?? false,
+test(`names keep their content beside a member of ${lastRelease}`, {
+  skip: (await lacksRelease(lastRelease)) ?? false,
 }, async (t) => {
-  await using release = await openRelease(commit)
+  await using release = await openRelease(lastRelease)
   const older = await import(pathToFileURL(join(release.source, 'src/lab/sim/peer/program.ts')).href)
 
   const startPresent = PeerProgram.start

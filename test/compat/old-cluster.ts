@@ -1,4 +1,4 @@
-// A cluster of an earlier release, whose machines are upgraded one at a time.
+// A cluster of an earlier release, whose machines are upgraded.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
@@ -36,6 +36,8 @@ export class Machine {
   readonly docs: string
   program: Program
   peer!: RunningPeer
+  /** What commands showed before the upgrade. */
+  shown: Record<string, unknown[]> = {}
 
   constructor(name: string, program: Program) {
     this.name = name
@@ -130,10 +132,20 @@ async function outputsOf(machine: Machine, commands: string[]) {
   return shown
 }
 
-/** Stops all machines and starts this one with the present program, in which the commands must show what they showed before. */
-export async function upgradeAlone(machine: Machine, { present, others, signal, commands }) {
-  const [shown, { peerId }] = [await outputsOf(machine, commands), machine.peer]
-  await Promise.all([machine.peer.end(signal), ...others.map(({ peer }) => peer.end('SIGTERM'))])
+/** Notes what each machine's commands show, and then stops all machines. */
+export async function stopForUpgrade(
+  plans: { machine: Machine; signal: 'SIGTERM' | 'SIGKILL'; commands: string[] }[],
+): Promise<void> {
+  for (const { machine, commands } of plans) machine.shown = await outputsOf(machine, commands)
+  await Promise.all(plans.map(({ machine, signal }) => machine.peer.end(signal)))
+}
+
+/** Starts a machine with the present program, in which its commands must show what they showed before. */
+export async function startUpgraded(machine: Machine, present: Program): Promise<void> {
+  const { shown } = machine
+  const commands = Object.keys(shown)
+  const { peerId } = machine.peer
+
   await machine.start(present)
   assert.equal(machine.peer.peerId, peerId)
   // Whatever the new release does not recognize as wanted is gone after this.

@@ -1,5 +1,5 @@
-// A cluster of release 0.2.0 with roles, groups, private and lean folders, S3 objects, keys and a paired phone is upgraded one
-// machine at a time. Each home is first opened alone, so that nothing missing can be fetched, and then works beside the others.
+// A cluster of release 0.2.0 with roles, groups, private and lean folders, S3 objects, keys and a paired phone is upgraded.
+// Each home is first opened alone, so that nothing missing can be fetched, and then works beside the others.
 // Anna is the admin, Ben a member with a lean folder, and Carl a storage machine. Each test continues where the one before ended.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
@@ -10,7 +10,7 @@ import { Client } from '../interfaces/s3/harness.ts'
 import { Phone } from '../peer/devices/phone.ts'
 import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
-import { eventually, exchangeEdits, Machine, MiB, randomText, upgradeAlone } from './old-cluster.ts'
+import { eventually, exchangeEdits, Machine, MiB, randomText, startUpgraded, stopForUpgrade } from './old-cluster.ts'
 import { ok, readTree, untilSynced, writeTree } from './peers.ts'
 
 const commit = '1de55c6'
@@ -37,14 +37,13 @@ describe(`upgrading a cluster of ${commit}`, { skip: (await lacksRelease(commit)
     present = closing.use(await Program.open())
     await formCluster()
     await fillCluster()
+    await stopCluster()
   })
-  test("a member's home opens whole after a kill", () => upgrade(ben, 'SIGKILL', checkReader))
-  test('it works beside an old admin and an old storage machine', () => checkCluster('first'))
+  test("a member's home opens whole after a kill", () => openAlone(ben, checkReader))
+  test("a storage machine's home opens whole", () => openAlone(carl, checkStorage))
+  test("the admin's home opens whole", () => openAlone(anna, checkReader))
+  test('the upgraded cluster works', checkCluster)
   test('each reads a private folder that the other shares', checkNewPrivateFolders)
-  test('the old release lets an append-only key only read', checkAppendOnly)
-  test("a storage machine's home opens whole", () => upgrade(carl, 'SIGTERM', checkStorage))
-  test('it holds what an old and a new writer store', () => checkCluster('second'))
-  test("the admin's home opens whole", () => upgrade(anna, 'SIGTERM', checkReader))
   test('objects, keys, roles and the paired phone are as they were', checkAccess)
 })
 
@@ -111,14 +110,20 @@ async function untilProven(folder: string, copies: number) {
 
 const listings = ['members', 'pin ls', 'key ls', 'folder ls', 'folder versions docs', 'folder versions diary']
 
-async function upgrade(machine: Machine, signal: 'SIGKILL' | 'SIGTERM', check: (machine: Machine) => unknown) {
-  const others = [anna, ben, carl].filter((other) => other !== machine)
+async function stopCluster() {
   // A lean machine is no copy.
   await untilProven('docs', 1)
-  await upgradeAlone(machine, { present, others, signal, commands: machine === carl ? ['members'] : listings })
+  await stopForUpgrade([
+    { machine: anna, signal: 'SIGTERM', commands: listings },
+    { machine: ben, signal: 'SIGKILL', commands: listings },
+    { machine: carl, signal: 'SIGTERM', commands: ['members'] },
+  ])
+}
+
+async function openAlone(machine: Machine, check: (machine: Machine) => unknown) {
+  await startUpgraded(machine, present)
   await check(machine)
-  await Promise.all(others.map((other) => other.start()))
-  await untilAllMeet()
+  await machine.peer.end('SIGTERM')
 }
 
 async function checkReader(machine: Machine) {
@@ -142,15 +147,17 @@ async function checkStorage({ peer }: Machine) {
   await fresh.end('SIGTERM')
 }
 
-/** Anna runs the old release and Ben the present one. */
-async function checkCluster(round: string) {
+async function checkCluster() {
+  await Promise.all([anna, ben, carl].map((machine) => machine.start()))
+  await untilAllMeet()
+
   for (const folder of ['docs', 'diary']) await exchangeEdits([anna, ben], folder)
   await untilProven('diary', 3)
   for (const [from, to] of [
     [anna, ben],
     [ben, anna],
   ]) {
-    const name = `${round}-${from.name}`
+    const name = `from-${from.name}`
     await writeTree(old.directory, { [name]: randomText(4 * MiB) })
     const { cid, held } = await ok(from, 'add', old.path(name), '--wait', '2')
     assert.equal(held, 2)
@@ -176,13 +183,6 @@ async function checkNewPrivateFolders() {
   await share('letters', ben, anna, { isPrivate: true })
   await share('taxes', anna, ben, { isPrivate: true })
   for (const folder of ['letters', 'taxes']) await untilProven(folder, 3)
-}
-
-async function checkAppendOnly() {
-  const client = s3(anna, await ben.api.keys.create('laptop', { appendOnly: true }))
-  await eventually('anna knows the key', async () => assert.equal(await client.outcome('HEAD', '/bucket/a//b'), '200'))
-  assert.equal(await client.outcome('DELETE', '/bucket/a//b'), '403 AccessDenied')
-  await anna.api.keys.remove('laptop')
 }
 
 async function checkAccess() {

@@ -1,7 +1,7 @@
 // Homes of release 0.6.0 with what that release added. Both releases run in this process, as libraries.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtemp, rename, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -41,11 +41,8 @@ describe(`upgrading homes of ${commit}`, { skip: (await lacksRelease(commit)) ??
   after(() => closing.disposeAsync())
 
   test('dormant pins are whole, and their labels and names are found', dormantPins)
-  test('labels resolve in a mixed cluster with more members than copies', mixedLabels)
   test('API keys keep their rights, and a publication is served', keysAndPublication)
   test('a ticket opens, and a follow goes on', ticketAndFollow)
-  test('a follower works with an owner of that release', () => mixedFollow('old', openOld, openPresent))
-  test('an owner works with a follower of that release', () => mixedFollow('new', openPresent, openOld))
   test('an open peer keeps its local pins', openPeer)
 })
 
@@ -78,33 +75,6 @@ async function dormantPins(t) {
   await using restarted = await openPresent('dormant')
   assert.equal(await text(restarted.cat('label 20')), 'pin 20')
   assert.equal(builds.mock.callCount(), 1)
-  await restarted.close()
-
-  // The earlier release still opens the home, and does not update the index.
-  await using downgraded = await openOld('dormant')
-  await downgraded.add(Buffer.from('unindexed'), { label: 'added in between' })
-  await downgraded.close()
-
-  await using upgraded = await openPresent('dormant')
-  await builds.mock.calls[1].result
-  assert.equal(await text(upgraded.cat('added in between')), 'unindexed')
-}
-
-async function mixedLabels() {
-  // With one copy, each record is on only one of the two releases.
-  await using older = await openOld('older', { copies: 1 })
-  await using newer = await openPresent('newer', { copies: 1 })
-  await newer.join((await older.invite()).line)
-  await newer.wait()
-
-  const labels = Array.from({ length: 20 }, (_, index) => `report ${index}`)
-  for (const [index, label] of labels.entries()) await [older, newer][index % 2].add(Buffer.from(label), { label })
-  for (const peer of [older, newer]) await peer.wait()
-
-  for (const peer of [older, newer]) {
-    for (const label of labels) assert.equal(await text(peer.cat(label)), label)
-    await assert.rejects(peer.stat('no/such'), { code: 'REF_NOT_FOUND' })
-  }
 }
 
 async function keysAndPublication() {
@@ -149,20 +119,6 @@ async function keysAndPublication() {
   await using stranger = await strangerAt(address)
   assert.equal(await stranger.ask(published.cid), 4)
   assert.equal(await stranger.ask(unpublished.cid), 0)
-}
-
-async function mixedFollow(name: string, openOwner: typeof openOld, openGuest: typeof openOld) {
-  const [album, output] = [at(`${name}-album`), at(`${name}-copy`)]
-  await writeTree(album, { 'before/one': '1' })
-  await using owner = await openOwner(`${name}-owner`)
-  await owner.folders.share(album)
-  await owner.wait()
-  const { ticket } = await owner.links.create(`${name}-album`, { ticket: true })
-
-  await using guest = await openGuest(`${name}-guest`)
-  await guest.get(ticket, { output, follow: true })
-  await rename(join(album, 'before'), join(album, 'after'))
-  await eventually('the rename arrives', async () => assert.equal((await readTree(output))['after/one'], '1'))
 }
 
 async function ticketAndFollow() {
@@ -216,19 +172,7 @@ async function openPeer() {
   assert.deepEqual(await pinnedCids(), [site.cid])
 
   await peer.names.set('home', site.cid, { ifVersion: 'none' })
-  const labeled = await peer.add(Buffer.from('labeled'), { label: 'new' })
-  await peer.keys.create('app')
-  await peer.close()
-
-  // The earlier release still opens it, and a pin that it removes takes its label along.
-  await using again = await openOld('open', settings)
-  assert.equal((await again.status(site.cid)).state, 'held')
-  await again.pinRemove(labeled.cid)
-  await again.close()
-
-  await using last = await openPresent('open', settings)
-  assert.equal(await text(last.cat('home/index.html')), 'welcome')
-  await assert.rejects(last.stat('new'), { code: 'REF_NOT_FOUND' })
+  assert.equal(await text(peer.cat('home/index.html')), 'welcome')
 }
 
 async function freePort(): Promise<number> {

@@ -1,21 +1,20 @@
-// Bursts of small pins in a cluster with release 0.4.0, which neither batches them nor waits for reports.
+// Bursts of small pins in a cluster with the last release.
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { eachOf } from '../../src/base/parallel.ts'
-import { installRelease, lacksRelease } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, lastRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { Machine, MiB, randomText } from './old-cluster.ts'
 import { ok } from './peers.ts'
 
-const commit = '4c305bd4'
-const skip = (await lacksRelease(commit)) ?? false
+const skip = (await lacksRelease(lastRelease)) ?? false
 
 test('records of both releases reach every member, although holders are killed during the bursts', {
   skip,
 }, async () => {
-  await using release = await installRelease(commit)
+  await using release = await installRelease(lastRelease)
   await using old = await Program.open(release.launch)
   await using present = await Program.open()
   const machines = [new Machine('old', old), new Machine('new', present), new Machine('newer', present)]

@@ -1,27 +1,23 @@
-// Everything that a release offered to programs is still there. If this fails, restore what went missing: the records are
-// generated from the releases by record.ts and are never edited.
+// Everything that the last release offered to programs is still there. If this fails, restore what went missing: the
+// record is generated from the release by record.ts and is never edited.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { releases } from '../twins/last-release.ts'
+import { lastRelease } from '../twins/last-release.ts'
 import { breakingChanges, Facts } from './facts.ts'
 import { readSurface, recordOf } from './surface.ts'
 
-/** Where releases contradict each other the later one stands; docs/reference/upgrading.md lists these. */
-const superseded = ['potluck add: lost --ignore=variadic']
+/** The breaks from which users gain. Each has its upgrade step in the changelog. */
+const intended: string[] = []
 
-const present = await readSurface(join(import.meta.dirname, '../..'))
+test(`the public surface of ${lastRelease} is complete`, async () => {
+  const recorded = Facts.parse(await readFile(recordOf(lastRelease), 'utf8'))
+  const present = await readSurface(join(import.meta.dirname, '../..'))
 
-for (const commit of releases)
-  test(`the public surface of ${commit} is complete`, async () => {
-    const recorded = Facts.parse(await readFile(recordOf(commit), 'utf8'))
-    assert.ok(recorded.subjects.size > 100)
-    assert.deepEqual(
-      breakingChanges(recorded, present).filter((change) => !superseded.includes(change)),
-      [],
-    )
-  })
+  assert.ok(recorded.subjects.size > 100)
+  assert.deepEqual(breakingChanges(recorded, present), intended)
+})
 
 test('removals, changed types and new requirements are breaking; additions and relaxations are not', () => {
   const changes = (before: string, now: string) => breakingChanges(Facts.parse(before), Facts.parse(now))

@@ -13,7 +13,7 @@ import { Client } from '../interfaces/s3/harness.ts'
 import { noFuse } from '../peer/fuse/fuse.ts'
 import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
-import { eventually, exchangeEdits, Machine, MiB, randomText, upgradeAlone } from './old-cluster.ts'
+import { eventually, exchangeEdits, Machine, MiB, randomText, startUpgraded, stopForUpgrade } from './old-cluster.ts'
 import { ok, readTree, untilSynced, writeTree } from './peers.ts'
 
 const commit = '4f50e2f'
@@ -49,16 +49,14 @@ describe(`upgrading a cluster of ${commit}`, { skip: (await lacksRelease(commit)
     kit = await anna.api.kits.create()
   })
   test('writes are staged in a mount', { skip: noFuse }, () => stageWrites(closing))
-  test("a member's home opens whole after a kill", () => upgrade(ben, 'SIGKILL', checkMember))
-  test('the staged writes reach the old release', { skip: noFuse }, checkStagedWrites)
-  test('it works beside an old admin and an old storage machine', () => checkCluster('first'))
-  test("a storage machine's home opens whole, and the old kit restores from it", () =>
-    upgrade(carl, 'SIGTERM', checkKit))
-  test("the admin's home and its disks open whole", () => upgrade(anna, 'SIGKILL', checkAdmin))
-  test('the upgraded cluster works, and its locks still bind', async () => {
-    await checkCluster('second')
-    await checkLocks(anna)
+  test("a member's home opens whole after a kill", async () => {
+    await stopCluster()
+    await openAlone(ben, checkMember)
   })
+  test("a storage machine's home opens whole, and the old kit restores from it", () => openAlone(carl, checkKit))
+  test("the admin's home and its disks open whole", () => openAlone(anna, checkAdmin))
+  test('the upgraded cluster works, and its locks still bind', checkCluster)
+  test('the staged writes reach the other member', { skip: noFuse }, checkStagedWrites)
 })
 
 async function formCluster() {
@@ -135,25 +133,28 @@ const listings = [
   ...['docs', 'diary'].flatMap((folder) => [`folder snapshots ${folder}`, `folder versions ${folder}`]),
 ]
 
-async function upgrade(machine, signal, check) {
+async function stopCluster() {
   // After a restart, 0.3.0 may report a pin's groups as untracked for 20 s, and its `wait` gives up after 15 s.
   const { code, stderr } = await anna.run('wait')
   if (stderr.includes('no connected machine has a record of them')) await ok(anna, 'wait')
   else assert.equal(code, 0, stderr)
-  const others = [anna, ben, carl].filter((other) => other !== machine)
-  const commands = machine === carl ? ['members'] : listings
-  await upgradeAlone(machine, { present, others, signal, commands })
+
+  await stopForUpgrade([
+    { machine: anna, signal: 'SIGKILL', commands: listings },
+    { machine: ben, signal: 'SIGKILL', commands: listings },
+    { machine: carl, signal: 'SIGTERM', commands: ['members'] },
+  ])
+}
+
+async function openAlone(machine, check) {
+  await startUpgraded(machine, present)
   await check(machine)
-  await Promise.all(others.map((other) => other.start()))
-  await eventually('all have met', async () => {
-    const members = await list(anna.api.members())
-    assert.equal(members.filter(({ liveness, used }) => liveness === 'alive' && used !== null).length, 3)
-  })
+  await machine.peer.end('SIGTERM')
 }
 
 async function checkReader(machine) {
   const catalog = openLmdb({ path: join(machine.home, 'catalog'), readOnly: true })
-  assert.equal(catalog.openDB('meta', {}).get('version'), 5)
+  assert.ok(catalog.openDB('meta', {}).get('slots') > 0)
   await catalog.close()
   await machine.api.get(tinyCid, { output: rootOf(machine, 'tiny') })
   assert.deepEqual(await readTree(rootOf(machine, 'tiny')), tiny)
@@ -216,7 +217,13 @@ async function checkLocks(machine) {
   assert.match((await anna.run('folder', 'snapshot', 'docs', 'first', '--remove')).stderr, /locked/)
 }
 
-async function checkCluster(round) {
+async function checkCluster() {
+  await Promise.all([anna, ben, carl].map((machine) => machine.start()))
+  await eventually('all have met', async () => {
+    const members = await list(anna.api.members())
+    assert.equal(members.filter(({ liveness, used }) => liveness === 'alive' && used !== null).length, 3)
+  })
+
   for (const folder of ['docs', 'diary']) await exchangeEdits([anna, ben], folder)
   for (const [from, to] of [
     [anna, ben],
@@ -234,7 +241,7 @@ async function checkCluster(round) {
     assert.equal(`${(await client.send('GET', `/bucket/object?versionId=${lockedVersion}`)).body}`, files.large)
     assert.deepEqual((await client.send('GET', `/bucket/object?tagging=&versionId=${second}`)).all('Value'), ['red'])
 
-    const label = `${round}-${from.name}`
+    const label = `from-${from.name}`
     const { headers } = await s3(from).send('PUT', `/bucket/${label}`, label)
     assert.equal(
       `${(await client.send('GET', `/bucket/${label}?versionId=${headers['x-amz-version-id']}`)).body}`,
@@ -245,5 +252,5 @@ async function checkCluster(round) {
       assert.ok((await list(to.api.folders.snapshots('diary'))).some((snapshot) => snapshot.label === label)),
     )
   }
-  await checkLocks(ben)
+  for (const machine of [anna, ben]) await checkLocks(machine)
 }

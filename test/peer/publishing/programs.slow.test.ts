@@ -1,14 +1,11 @@
-// Publishing with real processes: Kubo as the reader, and the last release as a member.
+// Publishing with real processes, and Kubo as the reader.
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { test } from 'node:test'
-import { publicationPrefix } from '../../../src/content/pins/pin.ts'
 import { startKubo, withoutKubo } from '../../network/open/kubo.ts'
 import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
-import { installRelease, lacksRelease } from '../../twins/last-release.ts'
 import { Program } from '../../twins/program.ts'
 
-const withoutPublishing = '52f74ba6'
 const film = bytesOf(3 * MiB, 1)
 
 async function run(peer, ...args) {
@@ -57,35 +54,4 @@ test('Kubo finds and fetches published content after the publisher is lost', { s
   assert.match((await run(server, 'unpublish', cid)).stderr, /stays pinned/)
   assert.deepEqual((await server.run('publish', '--list')).lines, [])
   assert.equal(await server.end('SIGTERM'), 0)
-})
-
-test('a member of 0.5.0 passes a publication on', { skip: await lacksRelease(withoutPublishing) }, async () => {
-  await using release = await installRelease(withoutPublishing)
-  await using earlier = await Program.open(release.launch)
-  await using program = await Program.open()
-  const old = await earlier.start('old')
-  const { line } = await run(old, 'invite')
-
-  const laptop = await program.start('laptop')
-  await run(laptop, 'join', line)
-  const { cid, note } = await publishFilm(program, laptop)
-  assert.match(note, /^no member serves it/)
-  await run(old, 'wait')
-  await laptop.end('SIGKILL')
-  await run(old, 'forget', laptop.peerId)
-
-  const server = await program.start('server')
-  await run(server, 'join', (await run(old, 'invite', '--role', 'member')).line)
-  await run(server, 'config', 'public.listen', '/ip4/127.0.0.1/tcp/0')
-  await eventually('it is served', async () => (await server.run('publish', '--list')).lines[0]?.servers?.length === 1)
-  assert.equal((await server.run('unpublish', cid)).code, 7)
-})
-
-test('0.5.0 accepts a publication only from an admin', { skip: await lacksRelease(withoutPublishing) }, async () => {
-  await using release = await installRelease(withoutPublishing)
-  const { permitsReadable } = await import(`${release.source}/src/network/rights/permits.ts`)
-  const roles = { hasRoles: true, wasAdmin: (peer) => peer === 'admin', wasStorage: () => false }
-
-  const accepts = (author) => permitsReadable(roles, { key: `${publicationPrefix}cid`, value: film, author, atMs: 0 })
-  assert.deepEqual(['admin', 'member'].filter(accepts), ['admin'])
 })
