@@ -5,6 +5,7 @@
 import { isDate } from 'node:util/types'
 import { CID } from 'multiformats/cid'
 import { keeping } from '../../api/content.ts'
+import { grantingOperations } from '../../api/granting.ts'
 import type { Kind } from '../../api/library.ts'
 import type { Operation } from '../../api/operation.ts'
 import { type Fields, mayBeOmitted, type Schema } from '../../api/schema.ts'
@@ -46,13 +47,23 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
  * Separates the positional arguments from the options object. If the caller omits optional arguments, the options may
  * take the position of the first omitted one. Throws REQUEST_INVALID.
  */
-export function splitOptions({ positional }: Operation, given: unknown[]): { first: unknown[]; options: Options } {
-  const optionsIndex = optionsIndexOf(Object.values(positional.fields), given)
+export function splitOptions(operation: Operation, given: unknown[]): { first: unknown[]; options: Options } {
+  const optionsIndex = optionsIndexOf(Object.values(operation.positional.fields), given)
 
   const options = given[optionsIndex] ?? {}
   if (!isOptions(options)) throw wrongArgument('the options', 'an object', options)
+  if (grantingOperations.has(operation)) requireKnown(operation.options as Fields, options)
 
   return { first: given.slice(0, optionsIndex), options }
+}
+
+function requireKnown(fields: Fields, options: Options): void {
+  const known = [...Object.keys(fields), 'signal', 'onProgress']
+
+  for (const name in options) {
+    if (options[name] !== undefined && !known.includes(name))
+      throw new ArgumentError('REQUEST_INVALID', `unknown option '${name}'; this method takes ${known.join(', ')}`)
+  }
 }
 
 function optionsIndexOf(fields: Schema[], given: unknown[]): number {
