@@ -83,7 +83,7 @@ function lineOf(key: KeyInfo): string {
   const parts = [key.name, key.id, scopeOf(key)]
   if (key.device) parts.push('(paired device)')
   if (key.problem) parts.push(`(does not work here: ${key.problem})`)
-  if (key.countsAsAdmin && !key.admin && process.stdout.isTTY) parts.push("(counts as an admin's key)")
+  if (key.countsAsAdmin && !key.admin) parts.push("(counts as an admin's key: it can bypass governance mode)")
 
   return parts.join('  ')
 }

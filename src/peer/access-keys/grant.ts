@@ -49,6 +49,7 @@ export function hasAdminRights(state: State, { key, maker, atMs }: Known): boole
   // Only its maker can decrypt the secret of an admin key.
   if (key.isAdmin) return true
 
+  // Only a key from before potluck 0.8.0 gets here. It keeps the rights that it had.
   const isLimitedToFolders = Boolean(key.folders)
   if (isLimitedToFolders) return false
 

@@ -9,21 +9,22 @@ export const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALI
 
 export function kindOf(
   flags: Record<'readOnly' | 'appendOnly' | 'admin', boolean>,
-): Pick<StoredKey, 'isReadOnly' | 'isAppendOnly' | 'isAdmin'> {
+): Pick<StoredKey, 'isReadOnly' | 'isAppendOnly' | 'isAdmin' | 'isKept'> {
   for (const [name, value] of Object.entries(flags)) {
     if (typeof value !== 'boolean') throw invalid(`${name} must be true or false`)
   }
   if (Object.values(flags).filter(Boolean).length > 1)
     throw invalid('a key can be only one of read-only, append-only and admin')
 
-  return { isReadOnly: flags.readOnly || flags.appendOnly, isAppendOnly: flags.appendOnly, isAdmin: flags.admin }
+  const { readOnly, appendOnly, admin } = flags
+  return { isReadOnly: readOnly || appendOnly, isAppendOnly: appendOnly, isAdmin: admin, isKept: !admin }
 }
 
 /** The fields that make a key one for the remote API, whose operations know neither folders nor appending. */
 export function apiFieldsOf(
   api: boolean,
   { folders, appendOnly, admin }: { folders: readonly string[] | undefined; appendOnly: boolean; admin: boolean },
-): Partial<Pick<StoredKey, 'isApi' | 'isKept'>> {
+): Partial<Pick<StoredKey, 'isApi'>> {
   if (typeof api !== 'boolean') throw invalid('api must be true or false')
   if (!api) return {}
 
@@ -32,21 +33,21 @@ export function apiFieldsOf(
       'a key for the API cannot be limited to folders, append-only or admin; create a separate key for that',
     )
 
-  return { isApi: true, isKept: true }
+  return { isApi: true }
 }
 
-/** The fields that make a key publish what it adds. `isKept` denies it an admin's other rights. */
+/** The fields that make a key publish what it adds. */
 export function publishingFieldsOf(
   publish: boolean,
   others: { folders: readonly string[] | undefined; readOnly: boolean; appendOnly: boolean; admin: boolean },
-): Partial<Pick<StoredKey, 'isPublishing' | 'isKept'>> {
+): Partial<Pick<StoredKey, 'isPublishing'>> {
   if (typeof publish !== 'boolean') throw invalid('publish must be true or false')
   if (!publish) return {}
 
   if (Object.values(others).some(Boolean))
     throw invalid('a key that publishes cannot be limited to folders, read-only, append-only or admin')
 
-  return { isPublishing: true, isKept: true }
+  return { isPublishing: true }
 }
 
 export function named<Key extends Known>(all: readonly Key[], name: string): Key {

@@ -35,9 +35,12 @@ const stored = map('access key', {
   isAppendOnly: maybe(flag),
   /** An admin key's secret is first encrypted to the machine that made it, then with any private folders' keys. */
   isAdmin: maybe(flag),
-  /** An admin took the key over with `key keep`. The machine that created it may still know its secret. */
+  /**
+   * The key never has an admin's rights, in any release. Set for every new key but an admin key, and when another
+   * machine takes a key over, since the machine that created it may still know its secret.
+   */
   isKept: maybe(flag),
-  /** The key may use the remote API. It also has `isKept` set, because all releases deny a kept key admin rights. */
+  /** The key may use the remote API. */
   isApi: maybe(flag),
   /**
    * What the key adds over Kubo's RPC is published. Its secret is encrypted like an admin key's, since members could

@@ -92,7 +92,7 @@ test('an access key shows its secret once, with the addresses that it is for', {
   assert.deepEqual(await findingsOf(page), [])
   await page.getByRole('button', { name: 'Done' }).click()
   await page.getByRole('button', { name: 'Revoke backup' }).waitFor()
-  await page.getByText("Counts as an admin's key").waitFor()
+  assert.equal(await page.getByText("Counts as an admin's key").count(), 0)
   await driverOf(page, 'devices').check('keys')
   assert.deepEqual([await findingsOf(page), errors], [[], []])
 })

@@ -76,12 +76,15 @@ test("only an admin's key gets past governance mode and a hold", async () => {
     ['200', 'PUT', asking('legal-hold=', version), hold('ON')],
     ['403 AccessDenied', 'PUT', asking('legal-hold=', version), hold('OFF')],
   ])
-  await expect(client, [
+  await expect(client, [['403 AccessDenied', 'PUT', asking('legal-hold=', version), hold('OFF')]])
+  const admin = await withKey('governor', { admin: true })
+  await expect(admin, [
     ['403 AccessDenied', 'DELETE', version, '', bypass],
     ['200', 'PUT', asking('legal-hold=', version), hold('OFF')],
     ['403 AccessDenied', 'DELETE', version],
-    ['204', 'DELETE', version, '', bypass],
   ])
+  await expect(client, [['403 AccessDenied', 'DELETE', version, '', bypass]])
+  await expect(admin, [['204', 'DELETE', version, '', bypass]])
 })
 
 test('uploads in parts and copies carry locks and tags, and report their expiry', async () => {
@@ -161,7 +164,7 @@ test('restic backs up with an append-only key, and cannot forget', { skip }, asy
   await restic('check', '--read-data')
 })
 
-test('beside a member only an admin key bypasses, and only its maker can use it', async () => {
+test('only an admin key bypasses, and only its maker can use it', async () => {
   await using cluster = new Cluster()
   const anna = await cluster.start('anna')
   const { keys, folders } = anna.peer
@@ -183,7 +186,7 @@ test('beside a member only an admin key bypasses, and only its maker can use it'
     ],
   )
   const rights = ({ peer }) => Promise.all([plain, admin].map(async ({ id }) => (await peer.keys.byId(id))?.isAdmin))
-  assert.deepEqual(await rights(anna), [true, true])
+  assert.deepEqual(await rights(anna), [false, true])
   const ben = await cluster.invite(anna, 'ben', { role: 'member' })
   await eventually('ben knows the keys', async () => (await Array.fromAsync(ben.peer.keys.list())).length === 3)
   assert.deepEqual(
@@ -194,6 +197,9 @@ test('beside a member only an admin key bypasses, and only its maker can use it'
     ],
   )
   const marked = (await Array.fromAsync(keys.list())).filter((one) => one.countsAsAdmin).map(({ id }) => id)
-  assert.deepEqual([plain.countsAsAdmin, marked.includes(plain.id), marked.includes(admin.id)], [true, false, true])
+  assert.deepEqual(
+    [plain.countsAsAdmin, marked.includes(plain.id), marked.includes(admin.id)],
+    [undefined, false, true],
+  )
   await assert.rejects(ben.peer.keys.create('bens', { admin: true }), { code: 'ROLE_REFUSED' })
 })
