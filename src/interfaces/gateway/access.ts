@@ -18,6 +18,8 @@ export interface Listener {
   network: 'private' | 'open'
   /** The address on which the gateway listens. */
   host: string
+  /** A reverse proxy is configured, so a request that looks local may be a stranger's. */
+  hasProxy?: boolean | undefined
 }
 
 export interface Refusal {
@@ -43,7 +45,11 @@ export function showsContent({ network, host }: Pick<Listener, 'network' | 'host
 }
 
 /** Returns why the request is refused, or undefined if it is allowed. */
-export function refusalOf(asker: Requester, { network, host: listener }: Listener, kind: Kind): Refusal | undefined {
+export function refusalOf(
+  asker: Requester,
+  { network, host: listener, hasProxy }: Listener,
+  kind: Kind,
+): Refusal | undefined {
   const { address, host, headers, hasToken } = asker
   if (network === 'open') return kind === 'name' && !hasToken ? ownNames : undefined
 
@@ -60,6 +66,12 @@ export function refusalOf(asker: Requester, { network, host: listener }: Listene
 
   if (!loopbackHost.test(host)) return refused('answers to loopback names only, such as localhost')
   if (isForeignPage(headers, host)) return refused('does not accept requests from other web sites')
+
+  if (hasProxy && !hasToken)
+    return {
+      status: 401,
+      why: "links.url or page.origins names a reverse proxy, so everything but links requires this peer's API token",
+    }
 
   if (kind !== 'ipfs' && !hasToken)
     return {

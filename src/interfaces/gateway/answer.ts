@@ -77,8 +77,7 @@ export async function answer(
     address: request.socket.remoteAddress ?? '',
     host: address.host,
     headers,
-    // `/ipfs/` paths need no token, so it is not checked for them.
-    hasToken: contentRequest?.kind !== 'ipfs' && isAuthorized(request, options.token),
+    hasToken: isAuthorized(request, options.token),
   }
   const refusal = refusalOf(requester, options, contentRequest?.kind ?? 'ipfs')
   if (refusal) throw new Refused(refusal.status, refusal.why)

@@ -26,6 +26,14 @@ export function isForwarded(headers: IncomingHttpHeaders): boolean {
   return forwarding.some((name) => headers[name] !== undefined)
 }
 
+/**
+ * True if the settings name a reverse proxy. One that replaces Host and adds no headers cannot be told from a local
+ * program, so nothing is then served merely because a request looks local.
+ */
+export function hasProxy(settings: HostSettings): boolean {
+  return settings['page.origins'].length > 0 || settings['links.url'] !== ''
+}
+
 export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings): Entrance {
   const { origin } = headers
   const host = headers.host?.toLowerCase() ?? ''

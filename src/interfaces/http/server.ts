@@ -17,7 +17,7 @@ import type { Drain } from './drain.ts'
 import { serveEvents } from './events.ts'
 import { isFileRequest, serveFiles } from './files.ts'
 import { type Authenticate, ForeignProtocols, foreignRootOf } from './foreign.ts'
-import { entranceOf, type HostSettings } from './hosts.ts'
+import { entranceOf, type HostSettings, hasProxy } from './hosts.ts'
 import { legacyRoutes } from './legacy.ts'
 import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
@@ -122,8 +122,8 @@ interface GuardOptions extends Pick<ApiServerOptions, 'token' | 'page' | 'rpc'> 
 }
 
 /**
- * Checks the host and credentials of every request. A reverse proxy is meant for the page: through it, metrics need
- * credentials, and Kubo's RPC and the Pinning Service API are refused.
+ * Checks the host and credentials of every request. A reverse proxy is meant for the page: through it, Kubo's RPC and
+ * the Pinning Service API are refused. On a machine that has one, metrics need credentials.
  */
 function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOptions): void {
   const foreign = rpc && new ForeignProtocols(rpc, byTokenOrKey(rpc, token))
@@ -145,7 +145,8 @@ function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOp
 
     if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
 
-    if (!isExemptFromToken(request, { isLocal: kind === 'local', page }) && !hasToken(request, token))
+    const isLocal = kind === 'local' && !hasProxy(hosts())
+    if (!isExemptFromToken(request, { isLocal, page }) && !hasToken(request, token))
       throw new NodeError(
         'TOKEN_INVALID',
         "the token is missing or wrong; it is in api.json in potluck's home directory",

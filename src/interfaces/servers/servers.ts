@@ -16,6 +16,7 @@ import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import type { Gateway } from '../gateway/server.ts'
 import { serveDevices } from '../http/devices/serve.ts'
 import type { Drain } from '../http/drain.ts'
+import { hasProxy } from '../http/hosts.ts'
 import type { ApiServer } from '../http/server.ts'
 import { answerVisits, forwardVisits, offerLinks } from './web-links.ts'
 
@@ -135,6 +136,9 @@ async function openGateway(
       // Read for each request: an open peer becomes private when it joins a cluster.
       get network() {
         return peer.settings.network
+      },
+      get hasProxy() {
+        return hasProxy(peer.settings)
       },
     }
     const gateway = scope.use(

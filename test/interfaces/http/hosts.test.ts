@@ -87,7 +87,7 @@ test('a proxy publishes the page, and neither metrics, the version nor other pro
   assert.equal((await send('nas.test', '/metrics')).status, 401)
   const metrics = await send('nas.test', '/metrics', token)
   assert.deepEqual([metrics.status, metrics.headers['x-accel-buffering']], [200, 'no'])
-  assert.equal((await send('localhost', '/metrics')).status, 200)
+  assert.equal((await send('localhost', '/metrics')).status, 401, 'a proxy may look like a local program')
   assert.equal((await send('localhost', '/api/v0/version', { method: 'POST', ...token })).status, 200)
   for (const path of ['/api/v0/version', '/pins'])
     assert.match(
