@@ -2,6 +2,7 @@
 // Reads fetch missing blocks from other peers, and verify them against their CIDs.
 import { limits } from '../core/limits.ts'
 import type { FoundVia, PeerId } from '../core/peer.ts'
+import { paths } from './contents.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import {
   bytes,
@@ -78,6 +79,8 @@ const addResult = object({
   skipped: count("entries skipped: pipes, sockets, devices and the peer's home directory"),
   hidden: count('entries left out because their names begin with a dot'),
   misnamed: count('files and directories left out because their names are not UTF-8'),
+  ignored: optional(paths('left out because a shared folder or a .potluckignore ignores them; absent if none')),
+  privateFolders: optional(paths('the private folders below the path, which are left out; absent if none')),
   ...copiesReport,
 })
 export type Added = TypeOf<typeof addResult>
@@ -155,6 +158,7 @@ export const contentOperations = {
       onlyHash: optional(flag('compute the CID and store nothing')),
       hidden: optional(flag('include entries whose names begin with a dot')),
       ignore: optional(list(text(), 'glob patterns to exclude')),
+      yes: optional(flag('confirm that a path in a private folder is stored unencrypted, where members can read it')),
       preserveMode: optional(flag('store permissions; changes the CIDs')),
       preserveMtime: optional(flag('store modification times; changes the CIDs')),
     },

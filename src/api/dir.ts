@@ -29,7 +29,7 @@ export type RequestedChange = Omit<TypeOf<typeof change>, 'content'> & {
 
 const ref = cidText('the directory: CID, CID/a/b, a label or a name')
 const profile = optional(text('unixfs-v1-2025 or unixfs-v0-2015; default: that of the CID version of the directory'))
-const { hidden, ignore, preserveMode, preserveMtime } = contentOperations.add.options
+const { hidden, ignore, yes, preserveMode, preserveMtime } = contentOperations.add.options
 
 export const dirOperations = {
   edit: operation({
@@ -53,7 +53,7 @@ export const dirOperations = {
       to: text('its path in the directory'),
     }),
     body: 'source',
-    options: { ...pinning, ...naming, profile, hidden, ignore, preserveMode, preserveMtime },
+    options: { ...pinning, ...naming, profile, hidden, ignore, yes, preserveMode, preserveMtime },
     result: edited,
   }),
 }

@@ -1,7 +1,7 @@
 // Operations on public content: fixed DAGs that the cluster pins, and that members serve to the open network.
 import { unconfirmed } from './confirmation.ts'
 import { byRef } from './content.ts'
-import { byRefOrPath, contents, cwd } from './contents.ts'
+import { byRefOrPath, contents, cwd, hidden } from './contents.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { type CidText, cidText, flag, list, object, optional, type TypeOf, text } from './schema.ts'
 
@@ -42,6 +42,7 @@ export const publishingOperations = {
     positional: byRefOrPath,
     options: {
       cwd,
+      hidden,
       dryRun: optional(flag('publish nothing, and only return the CID and the `contents`')),
       ifCid: optional(cidText('refuse unless the content has this CID, such as that of a dry run')),
     },
@@ -56,6 +57,7 @@ export const publishingOperations = {
     }),
     options: {
       cwd,
+      hidden,
       dryRun: optional(flag('publish nothing, and only return the CIDs and the `contents`')),
       ifCids: optional(list(cidText(), 'for each REF, the CID that its content must have')),
     },

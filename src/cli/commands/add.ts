@@ -17,7 +17,9 @@ import { type Action, define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pinFlags, pinOptionsOf } from '../pin-flags.ts'
 import { copiesText } from '../pin-text.ts'
+import { withPrivateConsent } from '../private-consent.ts'
 import { pathOrStream } from '../source.ts'
+import { ignoredLines, privateLines } from './contents-text.ts'
 
 interface AddFlags {
   reference?: boolean
@@ -30,6 +32,7 @@ interface AddFlags {
   preserveMtime?: boolean
   ignore?: string[]
   name?: string
+  yes?: boolean
 }
 
 export const registerAdd: Register = (parent) =>
@@ -48,6 +51,7 @@ export const registerAdd: Register = (parent) =>
       ['--preserve-mtime', 'store modification times, as Kubo does; changes the CIDs'],
       ['--hidden', 'include entries whose names begin with a dot'],
       ['--ignore <glob>', 'exclude matching entries, such as node_modules or *.tmp; can be repeated', 'repeats'],
+      ['--yes', 'take a path in a private folder without asking; it is stored unencrypted'],
     ],
     examples: [
       'potluck add photos letter.pdf',
@@ -65,13 +69,16 @@ export const registerAdd: Register = (parent) =>
 const addPaths: Action = async (context, paths, given) => {
   const { output, signal } = context
   const flags = given as unknown as AddFlags
-  const { pin, onlyHash, name, ...rest } = flags
+  const { pin, onlyHash, name, yes, ...rest } = flags
   if (name !== undefined) requireNamable(name, paths, flags)
   const pinOptions = pinOptionsOf(given, output, paths.length)
 
   await using peer = await peerFor(context, flags)
   const options: AddOptions = { pin, onlyHash, ...addOptionsOf(rest), ...pinOptions }
-  const add = (path: string, how: LongOptions) => peer.add(pathOrStream(path), { ...options, ...how })
+  const add = (path: string, how: LongOptions): Promise<Added> => {
+    const attempt = (yes: boolean | undefined) => peer.add(pathOrStream(path), { ...options, ...how, yes })
+    return withPrivateConsent(attempt, { source: path, yes, signal: how.signal ?? signal })
+  }
   // Show the copies only if the command has waited for them; otherwise no holder has confirmed one yet.
   const showsCopies = pinOptions.wait !== undefined || Boolean(flags.offload)
 
@@ -130,7 +137,9 @@ async function valueIfKnown(peer: Pick<Peer, 'names'>, name: string, signal: Abo
   }
 }
 
-function* leftOutNotes({ hidden, skipped }: Added, path: string): Iterable<string> {
+function* leftOutNotes({ hidden, skipped, ignored, privateFolders }: Added, path: string): Iterable<string> {
+  if (privateFolders) yield* privateLines(privateFolders).map((line) => `${oneLine(path)}: ${line}`)
+  if (ignored) yield* ignoredLines({ ignored }).map((line) => `${oneLine(path)}: ${line}`)
   if (hidden > 0)
     yield `${counted(hidden, 'hidden entry is', 'hidden entries are')} left out of ${path}; --hidden includes them`
   if (skipped > 0)

@@ -33,8 +33,15 @@ export function symlinkLines({ symlinks }: Contents): string[] {
   return pathLines(symlinks, `left out for browsers: ${counted(symlinks.count, 'symbolic link')}`)
 }
 
-export function ignoredLines({ ignored }: LeftOut): string[] {
-  return pathLines(ignored, `left out: ${counted(ignored.count, 'path')} ignored by a shared folder, or potluck's own`)
+export function privateLines(folders: Paths): string[] {
+  return pathLines(folders, `left out: ${counted(folders.count, 'private folder')}`)
+}
+
+export function ignoredLines({ ignored }: Pick<LeftOut, 'ignored'>): string[] {
+  return pathLines(
+    ignored,
+    `left out: ${counted(ignored.count, 'path')} ignored by a shared folder or a .potluckignore, or potluck's own`,
+  )
 }
 
 export function specialLines({ special }: LeftOut): string[] {

@@ -4,6 +4,7 @@ import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '
 import { expandPath } from '../../peer/home/local-path.ts'
 import { type Action, type CommandDoc, define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { namingFlags, namingOptionsOf, pinFlags, pinOptionsOf } from '../pin-flags.ts'
+import { withPrivateConsent } from '../private-consent.ts'
 import { pathOrStream } from '../source.ts'
 
 const flags: NonNullable<CommandDoc['flags']> = [
@@ -25,6 +26,7 @@ export const registerDir: Register = (parent) => {
       ['--preserve-mtime', 'store the modification times of the source'],
       ['--hidden', 'include entries whose names begin with a dot'],
       ['--ignore <glob>', 'exclude matching entries; can be repeated', 'repeats'],
+      ['--yes', 'take a path in a private folder without asking; it is stored unencrypted'],
     ],
     examples: ['potluck dir put bafy… index.html docs/index.html', 'date | potluck dir put bafy… - built.txt'],
     action: onPeer(put),
@@ -68,12 +70,13 @@ export const registerDir: Register = (parent) => {
 }
 
 async function put(on: OnPeer, [ref = '', source = '', to = '']: string[], given: Record<string, unknown>) {
-  const { hidden, ignore, preserveMode, preserveMtime } = given as DirPutOptions
+  const { hidden, ignore, yes, preserveMode, preserveMtime } = given as DirPutOptions
   const options = { ...optionsOf(on, given), hidden, ignore, preserveMode, preserveMtime }
 
   // The running peer has another working directory.
   const content = pathOrStream(expandPath(source))
-  await print(on, await on.peer.dir.put(ref, content, to, options))
+  const put = (yes: boolean | undefined) => on.peer.dir.put(ref, content, to, { ...options, yes })
+  await print(on, await withPrivateConsent(put, { source, yes, signal: on.signal }))
 }
 
 /** `changesOf` gets the arguments after the REF. */

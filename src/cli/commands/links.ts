@@ -17,6 +17,7 @@ interface Flags {
   web?: boolean
   name?: string
   asItIsNow?: boolean
+  hidden?: boolean
   upload?: boolean
   maxSize?: string
 }
@@ -31,6 +32,7 @@ export const registerLinks: Register = (parent) => {
       ['--password', 'protect the link with a password, read from a prompt or the first line of piped stdin'],
       ['--name <name>', 'title shown to visitors (default: the last segment of REF)'],
       ['--as-it-is-now', 'link to the current content instead of following later changes to the name or folder'],
+      ['--hidden', 'also show names that begin with a dot to browsers; .well-known is always shown'],
       ['--web', 'make a URL that opens in any browser, through a hub that has hub.links; the hub sees the content'],
       ['--ticket', "print a ticket, which another person's potluck can fetch or follow, also through a hub"],
       ['--upload', 'receive files into a directory of a shared folder; senders cannot see or replace files'],
@@ -53,7 +55,7 @@ export const registerLinks: Register = (parent) => {
 
 const createLink: Action = async (context, [ref = ''], flags) => {
   const { output, signal } = context
-  const { expires, name, asItIsNow, upload, ticket, web } = flags as Flags
+  const { expires, name, asItIsNow, hidden, upload, ticket, web } = flags as Flags
   const expiresMs = expiresFlag(output, expires)
   if (upload && expires !== undefined && expiresMs === undefined)
     throw new NodeError('REQUEST_INVALID', "an upload link must expire: give a time, such as '--expires 30d'")
@@ -65,6 +67,7 @@ const createLink: Action = async (context, [ref = ''], flags) => {
     expiresMs,
     password,
     asItIsNow,
+    hidden,
     upload,
     ticket,
     web,

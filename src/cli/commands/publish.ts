@@ -18,6 +18,7 @@ export const registerPublish: Register = (parent) => {
     summary: 'pin REFs or paths as they are now, and serve them to everybody; those who fetch them can keep them',
     flags: [
       ['--list', 'list the published content, and how many members serve it'],
+      ['--hidden', 'include names that begin with a dot; .well-known is always included'],
       ['--yes', 'do not ask in a terminal'],
     ],
     examples: [
@@ -36,9 +37,10 @@ export const registerPublish: Register = (parent) => {
       await using peer = await context.runningPeer()
       const on = { peer, output: context.output, signal: context.signal }
       const mustAsk = flags.yes !== true && process.stdin.isTTY && process.stderr.isTTY
+      const hidden = flags.hidden === true || undefined
       if (ref === undefined) await list(on)
-      else if (refs.length === 1) await publish(on, ref, { mustAsk })
-      else await publishAll(on, refs, { mustAsk })
+      else if (refs.length === 1) await publish(on, ref, { mustAsk, hidden })
+      else await publishAll(on, refs, { mustAsk, hidden })
     },
   })
 
@@ -80,8 +82,10 @@ async function publishedCidOf({ peer, signal }: OnPeer, given: string): Promise<
 
   const all = await Array.fromAsync(peer.publishList({ signal }))
   let matches = all.filter(({ ref }) => ref === given)
-  if (matches.length === 0 && all.length > 0) {
-    const now = await peer.publish(given, { ...cwdFor(given), dryRun: true, signal }).catch(useFallback)
+  for (const hidden of [undefined, true]) {
+    if (matches.length > 0 || all.length === 0) break
+
+    const now = await peer.publish(given, { ...cwdFor(given), hidden, dryRun: true, signal }).catch(useFallback)
     matches = all.filter(({ cid, ref }) => cid === now?.cid || ref === now?.ref)
   }
 
@@ -90,9 +94,14 @@ async function publishedCidOf({ peer, signal }: OnPeer, given: string): Promise<
   throw new NodeError('REQUEST_INVALID', `'${given}' is published in several versions; give one of ${versions}`)
 }
 
-async function publish(on: OnPeer, ref: string, { mustAsk }: { mustAsk: boolean }): Promise<void> {
+interface Terms {
+  mustAsk: boolean
+  hidden: boolean | undefined
+}
+
+async function publish(on: OnPeer, ref: string, { mustAsk, hidden }: Terms): Promise<void> {
   const { peer, output, signal } = on
-  const options = { ...cwdFor(ref), signal, onProgress: output.progress }
+  const options = { ...cwdFor(ref), hidden, signal, onProgress: output.progress }
 
   const listed = mustAsk ? await peer.publish(ref, { ...options, dryRun: true }) : undefined
   if (listed) await confirm(on, [{ ref, published: listed }])
@@ -110,10 +119,10 @@ async function publish(on: OnPeer, ref: string, { mustAsk }: { mustAsk: boolean 
 }
 
 /** Publishes as many as it can, and then throws ADD_INCOMPLETE if any is left. */
-async function publishAll(on: OnPeer, refs: string[], { mustAsk }: { mustAsk: boolean }): Promise<void> {
+async function publishAll(on: OnPeer, refs: string[], { mustAsk, hidden }: Terms): Promise<void> {
   const { peer, output, signal } = on
   const cwd = refs.map(cwdFor).find((each) => each.cwd !== undefined)
-  const options = { ...cwd, signal, onProgress: output.progress }
+  const options = { ...cwd, hidden, signal, onProgress: output.progress }
 
   const listed = mustAsk ? await succeeded(output, peer.publishAll(refs, { ...options, dryRun: true })) : undefined
   if (listed?.length) await confirm(on, listed)

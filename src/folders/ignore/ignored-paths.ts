@@ -16,21 +16,33 @@ import { parseRules, ruleFileNames } from './patterns.ts'
 import { ignoreRecordKey } from './records.ts'
 import { readSyncthingRules, syncthingRulesName } from './syncthing.ts'
 
-/**
- * Returns a test for absolute paths at or below `top`, which must be a real path. `folders` is the table of this peer's
- * folders. Throws FOLDER_PAUSED for unreadable rules.
- */
-export async function ignoredPaths(folders: Table, top: string): Promise<Ignores> {
-  const matchers: Ignores[] = []
+interface FolderDirectory {
+  id: string
+  name: string
+  path: string
+  isPrivate: boolean
+  table: Table
+}
+
+/** The synchronized directories of this machine. `folders` is the table of this peer's folders. */
+export function folderDirectories(folders: Table): FolderDirectory[] {
+  const directories: FolderDirectory[] = []
 
   for (const table of [folders, ...privateTables(folders)]) {
-    for (const { id, path } of openRows(table)) {
-      const overlaps = path !== undefined && (isWithin(top, path) || isWithin(path, top))
-      if (overlaps) matchers.push(await ignoredIn(table, id, path))
+    for (const { id, name, path } of openRows(table)) {
+      if (path !== undefined) directories.push({ id, name, path, isPrivate: table !== folders, table })
     }
   }
+  return directories
+}
 
-  return (path, isFolder) => matchers.some((ignores) => ignores(path, isFolder))
+/**
+ * Returns a test for absolute paths for each folder that overlaps `top`, which must be a real path. Throws FOLDER_PAUSED
+ * for unreadable rules.
+ */
+export function ignoredPaths(folders: Table, top: string): Promise<Ignores[]> {
+  const overlapping = folderDirectories(folders).filter(({ path }) => isWithin(top, path) || isWithin(path, top))
+  return Promise.all(overlapping.map(({ table, id, path }) => ignoredIn(table, id, path)))
 }
 
 /** The rules that this machine has last applied to a folder's directory, as `rulesText` gives them. Empty if none. */

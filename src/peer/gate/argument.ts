@@ -36,6 +36,8 @@ export interface ArgumentDeps {
 
 export interface ArgumentOptions extends Abortable {
   cwd?: string | undefined
+  /** The user has asked for hidden files. */
+  hidden?: boolean | undefined
 }
 
 /** Text that the user has spelled as a path: `/a`, `./a`, `../a`, `.` or `..`. */
@@ -117,7 +119,7 @@ async function chooseMeaning(
   { reading }: ArgumentDeps,
   given: string,
   local: Meaning,
-  { signal }: ArgumentOptions,
+  { hidden, signal }: ArgumentOptions,
 ): Promise<Meaning> {
   const noting = notingFolder()
   const { restrict } = noting
@@ -131,6 +133,8 @@ async function chooseMeaning(
       local.kind === 'files'
         ? await isSameContent(content, found, local.outgoing, { signal })
         : found.cid.equals(await cidOf(reading, local, { signal }))
+    // The stored content may lack the hidden files.
+    if (isSame && hidden) return local
     // Another folder that has the same files now may get others later, which a link would show.
     if (isSame) return folder === undefined && local.kind === 'files' ? { kind: 'ref', ref: given } : local
 

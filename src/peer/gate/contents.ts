@@ -9,6 +9,8 @@ import { readFolder } from '../../content/files/system/disk.ts'
 import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import type { Ignores } from '../../folders/ignore/left-out.ts'
+import { isHiddenName, isHiddenPath } from './hidden.ts'
+import type { LocalRules } from './local-rules.ts'
 
 export function pathsOf(paths: Iterable<string> = []): Paths {
   const sorted = [...new Set(paths)].sort()
@@ -24,14 +26,21 @@ export function leftOutOf({ ignored, hidden, special }: Omissions): LeftOut {
   return { ignored: pathsOf(ignored), hidden: pathsOf(hidden), special: pathsOf(special) }
 }
 
+export interface DescribeOptions {
+  /** The content has its hidden names, but whoever serves it withholds them. */
+  withholdsHidden?: boolean | undefined
+}
+
 /** Lists the blocks that really leave. Undefined for content that cannot be listed as files and directories. */
 export async function contentsOf(
   reader: BlockReader,
   cid: CID,
   omissions: Omissions,
-  { signal }: Abortable,
+  { withholdsHidden, signal }: DescribeOptions & Abortable,
 ): Promise<Contents | undefined> {
   const included = { files: 0, size: 0, hidden: [] as string[], symlinks: [] as string[] }
+  const withheld = [...omissions.hidden]
+  const hiddenNames = withholdsHidden ? withheld : included.hidden
 
   try {
     const root = contentOf(unixfsOf(await reader.get(cid, { signal })))
@@ -40,7 +49,9 @@ export async function contentsOf(
     const entries =
       root.type === 'directory' ? listDirectory(reader, cid, { recursive: true, signal }) : [{ ...root, name: '' }]
     for await (const { name, type, sizeBytes = 0 } of entries) {
-      if (isOutermostHidden(name)) included.hidden.push(name)
+      if (isOutermostHidden(name)) hiddenNames.push(name)
+      if (withholdsHidden && isHiddenPath(name)) continue
+
       if (type === 'symlink') included.symlinks.push(name)
       if (type !== 'file') continue
 
@@ -53,18 +64,19 @@ export async function contentsOf(
   }
 
   const { files, size, hidden, symlinks } = included
-  return { files, size, hidden: pathsOf(hidden), symlinks: pathsOf(symlinks), leftOut: leftOutOf(omissions) }
+  const leftOut = leftOutOf({ ...omissions, hidden: withheld })
+  return { files, size, hidden: pathsOf(hidden), symlinks: pathsOf(symlinks), leftOut }
 }
 
 function isOutermostHidden(path: string): boolean {
   const names = path.split('/')
-  return names.findIndex((name) => name.startsWith('.')) === names.length - 1
+  return names.findIndex(isHiddenName) === names.length - 1
 }
 
-/** Finds what stays behind of a local path. */
+/** Finds what stays behind of a local path. `isHidden` tests for the names that stay because they are hidden. */
 export async function omissionsIn(
-  outgoing: { path: string; isFolder: boolean; isLeftOut: Ignores },
-  { keepsHidden, signal }: Abortable & { keepsHidden: boolean },
+  outgoing: { path: string; isFolder: boolean; enter: LocalRules['enter']; isLeftOut: Ignores },
+  { isHidden, signal }: Abortable & { isHidden?: ((name: string) => boolean) | undefined },
 ): Promise<Omissions> {
   const omissions = noOmissions()
   const relativeOf = (path: string): string => relative(outgoing.path, path).replaceAll(sep, '/')
@@ -78,10 +90,11 @@ export async function omissionsIn(
     const { entries, misnamed } = await readFolder(directory).catch(() => ({ entries: [], misnamed: [] }))
     for (const name of misnamed) omissions.special.push(relativeOf(join(directory, name)))
 
+    await outgoing.enter(directory, entries)
     for (const entry of entries) {
       const path = join(directory, entry.name)
       if (outgoing.isLeftOut(path, entry.isDirectory())) omissions.ignored.push(relativeOf(path))
-      else if (!keepsHidden && entry.name.startsWith('.')) omissions.hidden.push(relativeOf(path))
+      else if (isHidden?.(entry.name)) omissions.hidden.push(relativeOf(path))
       else if (entry.isDirectory()) directories.push(path)
       else if (!entry.isFile() && !entry.isSymbolicLink()) omissions.special.push(relativeOf(path))
     }

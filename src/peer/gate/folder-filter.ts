@@ -19,6 +19,8 @@ import { Nodes } from '../../folders/map/nodes.ts'
 import { type Shown, shownIn } from '../../folders/map/shown.ts'
 import type { Directory } from '../../folders/map/types.ts'
 import { StateLookup } from '../../folders/state/lookup.ts'
+import type { Omissions } from './contents.ts'
+import { isHiddenName } from './hidden.ts'
 
 /** Each takes about 200 bytes. With them, a change of a large linked directory is checked along its own path only. */
 const cleanDirectoriesMax = 50_000
@@ -55,31 +57,35 @@ export async function folderViewOf(
 interface Filtering {
   view: FolderView
   writer: Pick<BlockWriter, 'put'>
+  dropsHidden: boolean
   /** Receives the paths in the folder that are left out. */
-  ignored: string[]
+  omissions: Omissions
 }
 
 export class FolderFilter {
-  /** The directories in which nothing is ignored, by a hash of their rules, path and content. */
+  /** The directories in which nothing is left out, by a hash of their rules, path and content. */
   readonly #clean = new Lru<string, true>(cleanDirectoriesMax)
 
-  /** The directory at `path` without its ignored entries. Undefined if it has none. */
+  /** The directory at `path` without its ignored, and perhaps its hidden, entries. Undefined if it has none. */
   async filtered(filtering: Filtering, directory: Directory | undefined, path: string): Promise<Part | undefined> {
-    const { view, writer, ignored } = filtering
-    if (!directory || view.rulesKey === undefined) return undefined
+    const { view, writer, dropsHidden, omissions } = filtering
+    const keepsAll = view.rulesKey === undefined && !dropsHidden
+    if (!directory || keepsAll) return undefined
 
-    const key = sha256Text(`${view.rulesKey} ${directory.unixfsRoot} ${path}`, 'hex')
+    const key = sha256Text(`${view.rulesKey} ${dropsHidden} ${directory.unixfsRoot} ${path}`, 'hex')
     if (this.#clean.get(key)) return undefined
 
-    const ignoredBefore = ignored.length
+    const leftOutCount = (): number => omissions.ignored.length + omissions.hidden.length
+    const countBefore = leftOutCount()
     const kept: [Shown, Part | undefined][] = []
     for (const shown of shownIn(await view.nodes.rows(directory.names))) {
       const inner = path === '' ? shown.name : `${path}/${shown.name}`
-      if (view.ignores(inner, shown.item.type === 'folder')) ignored.push(inner)
+      if (view.ignores(inner, shown.item.type === 'folder')) omissions.ignored.push(inner)
+      else if (dropsHidden && isHiddenName(shown.name)) omissions.hidden.push(inner)
       else kept.push([shown, await this.filtered(filtering, shown.below, inner)])
     }
 
-    if (ignored.length === ignoredBefore) {
+    if (leftOutCount() === countBefore) {
       this.#clean.set(key, true)
       return undefined
     }

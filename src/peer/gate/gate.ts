@@ -1,6 +1,6 @@
 // The gate through which content passes to other people, by a link of any kind or by `publish`. It decides what an
 // argument means, and keeps in what shared folders ignore and potluck's own data. `send` serves local files only, and
-// applies the same rules from outgoing.ts, also without a running peer.
+// applies the same rules from outgoing.ts, also without a running peer. `add` does so through added-path.ts.
 import { basename, join, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -19,7 +19,7 @@ import type { OnlineDeps } from '../node/online.ts'
 import type { Content } from '../operations/content.ts'
 import type { ReadOptions, Resolved } from '../operations/reading.ts'
 import { type ArgumentDeps, type ArgumentOptions, meaningOf, notingFolder, onlyFolder } from './argument.ts'
-import { contentsOf, noOmissions, type Omissions, omissionsIn } from './contents.ts'
+import { contentsOf, type DescribeOptions, noOmissions, type Omissions, omissionsIn } from './contents.ts'
 import { FolderFilter, type FolderView, folderViewOf } from './folder-filter.ts'
 import { addOutgoing, type Outgoing, outgoingAt } from './outgoing.ts'
 
@@ -47,12 +47,14 @@ interface AdmitOptions extends ArgumentOptions, LongOptions {
 /** The content of a REF that may leave. */
 export interface Selected extends Pick<Found, 'cid' | 'type'> {
   /** Reads all its names, so call it once the content is here. */
-  describe(): Promise<Contents | undefined>
+  describe(options?: DescribeOptions): Promise<Contents | undefined>
 }
 
 interface SelectOptions {
   /** Reads the path of the REF. Default: `content`. */
   reader?: BlockReader
+  /** For a REF into a folder: selects a directory without its hidden names. */
+  dropsHidden?: boolean
   /** For a REF into a folder: returns the path to select instead of the REF's. */
   locate?: (view: FolderView, path: string) => Promise<string>
 }
@@ -85,7 +87,10 @@ export class SharingGate {
     return { ref, folder, name, [Symbol.dispose]: () => {} }
   }
 
-  async #snapshot(outgoing: Outgoing, { snapshot, signal, onProgress }: AdmitOptions): Promise<Admitted> {
+  async #snapshot(
+    outgoing: Outgoing,
+    { snapshot, hidden = false, signal, onProgress }: AdmitOptions,
+  ): Promise<Admitted> {
     const { store, folders, profile } = this.#deps
     const { path, name } = outgoing
     if (snapshot === 'never')
@@ -105,7 +110,7 @@ export class SharingGate {
     try {
       await using writer = store.writer(lease)
       const isAsSend = snapshot === 'as send'
-      const how = { hidden: isAsSend, preserveMode: isAsSend, preserveMtime: isAsSend, signal, onProgress }
+      const how = { hidden: hidden || isAsSend, preserveMode: isAsSend, preserveMtime: isAsSend, signal, onProgress }
       const { cid, omissions } = await addOutgoing(writer, outgoing, { ...how, profile: profileNamed(profile()) })
 
       return { ref: cid.toString(), name, omissions, [Symbol.dispose]: () => lease[Symbol.dispose]() }
@@ -129,7 +134,9 @@ export class SharingGate {
       if (foundFolder === undefined) {
         const select: Passage['select'] = async ({ reader = content } = {}) => {
           const { cid, type } = await resolvePath(reader, resolved, { signal })
-          return { cid, type, describe: () => contentsOf(content, cid, omissions ?? noOmissions(), { signal }) }
+          const describe: Selected['describe'] = (how) =>
+            contentsOf(content, cid, omissions ?? noOmissions(), { ...how, signal })
+          return { cid, type, describe }
         }
         return await work({ content, resolved, isInFolder: false, signal, select })
       }
@@ -146,7 +153,7 @@ export class SharingGate {
   async #selectInFolder(
     folder: string,
     { content, resolved, writer, signal }: Pick<Passage, 'content' | 'resolved' | 'signal'> & { writer: BlockWriter },
-    { locate = async (_view, path) => path }: SelectOptions,
+    { locate = async (_view, path) => path, dropsHidden = false }: SelectOptions,
   ): Promise<Selected> {
     // The folder may have changed since the REF was resolved. All that follows reads one and the same state.
     const view = await this.viewOf(folder, content, { path: resolved.path, signal })
@@ -160,16 +167,17 @@ export class SharingGate {
     if (path !== '' && view.ignores(path, found.type === 'directory'))
       throw new FilesError('PATH_NOT_FOUND', `the folder '${folder}' ignores '${path}', so it is not given to others`)
 
-    const ignored: string[] = []
-    const filtered = await this.#filter.filtered({ view, writer, ignored }, shown.below, path)
+    const dropped = noOmissions()
+    const filtered = await this.#filter.filtered({ view, writer, dropsHidden, omissions: dropped }, shown.below, path)
     if (filtered) await writer.flush({ signal })
     const cid: CID = filtered?.cid ?? found.cid
 
-    const describe = async (): Promise<Contents | undefined> => {
+    const describe: Selected['describe'] = async (how) => {
       const omissions = await this.#omissionsOnDisk(folder, names, { signal })
       const prefixLength = path === '' ? 0 : path.length + 1
-      for (const inFolder of ignored) omissions.ignored.push(inFolder.slice(prefixLength))
-      return await contentsOf(content, cid, omissions, { signal })
+      for (const kind of ['ignored', 'hidden'] as const)
+        for (const inFolder of dropped[kind]) omissions[kind].push(inFolder.slice(prefixLength))
+      return await contentsOf(content, cid, omissions, { ...how, signal })
     }
     return { cid, type: found.type, describe }
   }
@@ -199,7 +207,7 @@ export class SharingGate {
     const directory = root === undefined ? undefined : join(root, ...names)
     if (directory === undefined || !(await this.#deps.environment.hasEntries?.(directory))) return noOmissions()
 
-    return await omissionsIn(await outgoingAt(this.#deps, directory), { keepsHidden: true, signal })
+    return await omissionsIn(await outgoingAt(this.#deps, directory), { signal })
   }
 }
 

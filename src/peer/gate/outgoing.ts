@@ -1,4 +1,4 @@
-// Decides what of a local path may go to another person: neither what a shared folder ignores, nor potluck's own data.
+// Decides what of a local path may go to another person: neither what is ignored, nor potluck's own data.
 
 import { basename, join, resolve } from 'node:path'
 import { type Added, type AddOptions, addPath } from '../../content/files/add/add.ts'
@@ -8,17 +8,20 @@ import { isWithin } from '../../content/files/write/names.ts'
 import { isGuestState } from '../../content/files/write/temporary.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { BlockWriter } from '../../core/ports.ts'
-import { ignoredPaths } from '../../folders/ignore/ignored-paths.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import { scratchParents } from '../home/scratch.ts'
 import { type Omissions, omissionsIn } from './contents.ts'
+import { isHiddenName, isHiddenPath } from './hidden.ts'
+import { LocalRules } from './local-rules.ts'
 
 export interface Outgoing {
   /** With symbolic links resolved. */
   path: string
   name: string
   isFolder: boolean
+  /** Call it for each directory, before `isLeftOut` for its entries. */
+  enter: LocalRules['enter']
   /** Takes an absolute path. */
   isLeftOut: (path: string, isFolder: boolean) => boolean
 }
@@ -47,19 +50,19 @@ export async function outgoingAt(
       `'${given}' is not given to others: it is part of potluck's own data, which includes secrets`,
     )
 
-  const ignores = store && (await ignoredPaths(store.table('folders'), path))
-  if (ignores?.(path, isFolder))
+  const { enter, ignores } = await LocalRules.above(path, store?.table('folders'))
+  if (ignores(path, isFolder))
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${given}' is not given to others: its shared folder ignores it. To share it, copy it out of that folder`,
+      `'${given}' is not given to others: its shared folder or a .potluckignore above it ignores it. To share it, copy it elsewhere`,
     )
 
   const isLeftOut: Outgoing['isLeftOut'] = (entry, isDirectory) => {
     const isPotluckData = ownDirectories.includes(entry) || isGuestState(basename(entry))
-    return isPotluckData || ignores?.(entry, isDirectory) === true
+    return isPotluckData || ignores(entry, isDirectory)
   }
 
-  return { path, name: basename(resolve(given)), isFolder, isLeftOut }
+  return { path, name: basename(resolve(given)), isFolder, enter, isLeftOut }
 }
 
 const isGitLock = (relative: string): boolean => /(^|\/)\.git\/(.*\/)?index\.lock$/.test(relative)
@@ -74,12 +77,13 @@ interface AddedOutgoing extends Added {
 export async function addOutgoing(
   writer: BlockWriter,
   outgoing: Outgoing,
-  options: Omit<AddOptions, 'ignore' | 'isIgnored'>,
+  options: Omit<AddOptions, 'ignore' | 'isIgnored' | 'onListed'>,
 ): Promise<AddedOutgoing> {
   const { hidden = false, signal } = options
   const includedPaths = new Set([''])
   const isIgnored = (relative: string, isFolder: boolean): boolean => {
     if (outgoing.isLeftOut(join(outgoing.path, relative), isFolder)) return true
+    if (!hidden && isHiddenPath(relative)) return true
 
     // A running git has this lock for a moment. In a copy it would stay, and block git there.
     if (isGitLock(relative)) return true
@@ -88,9 +92,14 @@ export async function addOutgoing(
     return false
   }
 
-  const added = await addPath({ writer }, outgoing.path, { ...options, isIgnored })
+  const added = await addPath({ writer }, outgoing.path, {
+    ...options,
+    hidden: true,
+    onListed: outgoing.enter,
+    isIgnored,
+  })
   await writer.flush({ signal })
 
-  const omissions = await omissionsIn(outgoing, { keepsHidden: hidden, signal })
+  const omissions = await omissionsIn(outgoing, { isHidden: hidden ? undefined : isHiddenName, signal })
   return { ...added, omissions, isIncluded: (relative) => includedPaths.has(relative) }
 }

@@ -8,6 +8,7 @@ import { type Entry, listDirectory } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { describe, readFolder } from '../../content/files/system/disk.ts'
 import type { BlockReader } from '../../core/ports.ts'
+import { isHiddenName } from './hidden.ts'
 import type { Outgoing } from './outgoing.ts'
 
 type Stored = Pick<Entry, 'cid' | 'type' | 'sizeBytes'>
@@ -36,6 +37,8 @@ export function isSameContent(
 
   const hasSameEntries = async (cid: Stored['cid'], directory: string): Promise<boolean> => {
     const { entries } = await readFolder(directory)
+    await outgoing.enter(directory, entries)
+
     const storable = entries.filter((entry) => entry.isFile() || entry.isDirectory() || entry.isSymbolicLink())
     const local = storable.filter((entry) => !outgoing.isLeftOut(join(directory, entry.name), entry.isDirectory()))
     const unmatched = new Set(local.map(({ name }) => name))
@@ -43,7 +46,7 @@ export function isSameContent(
     for await (const entry of listDirectory(reader, cid, { signal })) {
       if (!unmatched.delete(entry.name) || !(await isSame(entry, join(directory, entry.name)))) return false
     }
-    return unmatched.values().every((name) => name.startsWith('.'))
+    return unmatched.values().every(isHiddenName)
   }
 
   return isSame(root, outgoing.path)

@@ -2,12 +2,11 @@
 // leaves it alone, and the link works while other machines are offline.
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
-import type { Contents } from '../../api/contents.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { isLocalFailure, loggedUnlessAborted } from '../../base/failures.ts'
 import type { Setback } from '../../base/setbacks.ts'
-import type { Admitted } from '../gate/gate.ts'
+import type { Admitted, Selected } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Link } from './link-table.ts'
 import { isGone, type LinkTargets, rootNameOf, type StoredLinks } from './link-targets.ts'
@@ -21,7 +20,7 @@ interface FetchedContent {
   isPinned: boolean
   /** The content is in a private folder. */
   isPrivate: boolean
-  describe(): Promise<Contents | undefined>
+  describe: Selected['describe']
 }
 
 type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'log'>

@@ -55,6 +55,7 @@ export async function draftLink(
     follows: !upload && !asItIsNow && !parseCidRef(ref),
     madeMs,
     expiresMs,
+    hidden: options.hidden || undefined,
     inbox: undefined,
     source: undefined,
     item: undefined,

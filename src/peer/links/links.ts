@@ -64,9 +64,9 @@ export class Links extends WakeableWorker implements PeerLinks {
   create: PeerLinks['create'] = (given, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { opening: reachability, gate, clock, random } = this.#deps
-      const { cwd, onProgress } = options
+      const { cwd, hidden, onProgress } = options
 
-      const terms = { cwd, snapshot: snapshotFor(options), signal, onProgress }
+      const terms = { cwd, hidden, snapshot: snapshotFor(options), signal, onProgress }
       using argument = await gate.admit(given, terms)
       const draftDeps = { clock, random, activeLinkCount: () => this.#active().length }
       const draft = await draftLink(draftDeps, argument.ref, { ...options, name: options.name ?? argument.name })
@@ -93,7 +93,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   async #store(
     draft: Link,
     argument: Admitted,
-    { upload, maxSize, signal, onProgress }: LinkOptions & { signal: AbortSignal },
+    { upload, ticket, maxSize, signal, onProgress }: LinkOptions & { signal: AbortSignal },
   ): Promise<{ link: Link; contents?: Contents | undefined }> {
     if (upload) {
       const maxBytes = maxSize ?? inboxLimits.defaultBytes
@@ -105,7 +105,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     let contents: Contents | undefined
     const link = await this.#content.fetch(draft, argument, { signal, onProgress }, async (found) => {
       const { shown, isFolder, isPinned, isPrivate } = found
-      contents = await found.describe()
+      contents = await found.describe({ withholdsHidden: !draft.hidden && !ticket })
 
       // Skip the label for private content: looking it up would reveal the CID to other members.
       let { name } = draft

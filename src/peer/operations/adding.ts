@@ -38,7 +38,7 @@ export interface AddingDeps {
   collect: () => Promise<unknown>
 }
 
-type Options = AddOptions & PinRequestOptions & { profile: string; except: string; exceptBlocks: readonly string[] }
+type Options = AddOptions & PinRequestOptions & { profile: string }
 
 interface Stored {
   cid: CID
@@ -47,7 +47,7 @@ interface Stored {
 }
 
 export async function add(deps: AddingDeps, source: Source, given: AddOptions & { profile: string }): Promise<Added> {
-  const { pinning, home, collect } = deps
+  const { pinning, collect } = deps
   const { onlyHash = false, signal, onProgress } = given
 
   const isPinned = !onlyHash && (given.pin ?? true)
@@ -55,12 +55,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   requireValidPinRequest(pinning, given)
 
   const defaultLabel = typeof source === 'string' ? basename(source) : undefined
-  const options = {
-    ...withFetchLimit(given, 'reading'),
-    except: home.path,
-    exceptBlocks: deps.store.disks.places().map(({ directory }) => directory),
-    label: given.label ?? defaultLabel,
-  }
+  const options = { ...withFetchLimit(given, 'reading'), label: given.label ?? defaultLabel }
 
   // `pins` is set only if enough other members are online to take the content while it is read.
   const mayStream = given.offload && !given.reference
@@ -80,7 +75,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
 }
 
 async function storeHere(
-  { store, pinning }: AddingDeps,
+  { home, store, pinning }: AddingDeps,
   source: Source,
   options: Options,
   { isPinned }: { isPinned: boolean },
@@ -89,7 +84,7 @@ async function storeHere(
   using lease = store.lease('add', { isHeldNext: isPinned })
   await using writer = options.onlyHash ? discardingWriter : store.writer(lease)
 
-  const { cid, dagBytes, added } = await addContent(writer, source, options)
+  const { cid, dagBytes, added } = await addContent({ home, store, writer }, source, options)
   requireWithin(options, dagBytes)
 
   // For a small pin, skip the flush: its blocks are committed in the same transaction that pins its root.
@@ -121,7 +116,7 @@ async function streamToMembers(deps: AddingDeps, pins: Pins, source: Source, opt
   const writer = new OffloadingWriter({ store, clock: deps.clock, collect: deps.collect, builder })
 
   try {
-    const { cid, dagBytes, added } = await addContent(writer, source, { ...options, onProgress })
+    const { cid, dagBytes, added } = await addContent({ home, store, writer }, source, { ...options, onProgress })
     await writer.flush({ signal })
     await writer.finish()
 

@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { keepFirstError, useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
-import { addPath, addStream } from '../../content/files/add/add.ts'
+import { addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
 import type { Tree } from '../../content/files/read/diff.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
@@ -28,7 +28,6 @@ import { type Block, codecs } from '../../core/block.ts'
 import type {
   BlockReader,
   BlockStore,
-  BlockWriter,
   DagOptions,
   Fetcher,
   FetchOptions,
@@ -42,6 +41,8 @@ import type {
 import type { Ref } from '../../core/ref.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
 import type { LastSupplier } from '../../network/exchange/last-supplier.ts'
+import { addLocalPath } from '../gate/added-path.ts'
+import { pathsOf } from '../gate/contents.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { OfflineContent } from './offline-content.ts'
@@ -186,39 +187,43 @@ export async function oldVersionOf(content: BlockReader, ref: Ref, signal: Abort
 /** A path of this machine, a stream, or a directory in memory. */
 export type Source = string | AsyncIterable<Uint8Array> | { directory: AsyncIterable<MemoryEntry> }
 
-type AddContentOptions = AddOptions & { profile: string; except: string; exceptBlocks: readonly string[] }
+type AddContentOptions = AddOptions & { profile: string }
+type AddContentDeps = Parameters<typeof addLocalPath>[0]
 
-/** Writes a source's blocks, without pinning or flushing them. `except` and `exceptBlocks` are always skipped. */
+/** Writes a source's blocks, without pinning or flushing them. Throws as `addLocalPath` does. */
 export async function addContent(
-  writer: BlockWriter,
+  deps: AddContentDeps,
   source: Source,
   options: AddContentOptions,
 ): Promise<{ cid: CID; dagBytes: number; added: Omit<Added, 'cid'> }> {
-  const { cid, dagBytes, sizeBytes, blocks, skipped, hidden, misnamed } = await writeSource(writer, source, options)
+  const written = await writeSource(deps, source, options)
+  const { cid, dagBytes, sizeBytes, blocks, skipped, hidden, misnamed } = written
   const path = typeof source === 'string' ? source : '-'
+  const added: Omit<Added, 'cid'> = { path, size: sizeBytes, blocks, skipped, hidden, misnamed }
 
-  return { cid, dagBytes, added: { path, size: sizeBytes, blocks, skipped, hidden, misnamed } }
+  for (const reason of ['ignored', 'privateFolders'] as const) {
+    const paths = 'withheld' in written ? written.withheld[reason] : []
+    if (paths.length > 0) added[reason] = pathsOf(paths)
+  }
+  return { cid, dagBytes, added }
 }
 
-function writeSource(writer: BlockWriter, source: Source, options: AddContentOptions) {
+function writeSource(
+  deps: AddContentDeps,
+  source: Source,
+  options: AddContentOptions,
+): ReturnType<typeof addLocalPath> | ReturnType<typeof addEntries> {
   const common = { profile: profileNamed(options.profile), signal: options.signal, onProgress: options.onProgress }
 
   if (typeof source === 'string') {
-    const {
-      reference = false,
-      hidden = false,
-      ignore = [],
-      except,
-      exceptBlocks,
-      preserveMode,
-      preserveMtime,
-    } = options
-    const pathOptions = { ...common, reference, hidden, ignore, except, exceptBlocks, preserveMode, preserveMtime }
-    return addPath({ writer }, source, pathOptions)
+    const { reference = false, hidden = false, ignore = [], preserveMode, preserveMtime } = options
+    // Computing a CID stores nothing that would need a confirmation.
+    const yes = options.yes || options.onlyHash
+    return addLocalPath(deps, source, { ...common, reference, hidden, ignore, yes, preserveMode, preserveMtime })
   }
 
-  if (Symbol.asyncIterator in source) return addStream({ writer }, source, common)
-  return addEntries({ writer }, source.directory, common)
+  if (Symbol.asyncIterator in source) return addStream(deps, source, common)
+  return addEntries(deps, source.directory, common)
 }
 
 interface WriteContentDeps {

@@ -1,12 +1,14 @@
 // Resolves the argument of `publish` (a REF or a local path) to a fixed CID through the gate, checks that all its
 // content may be public, and pins it. A *plain* folder is one that is not private.
 import type { CID } from 'multiformats/cid'
+import { option } from '../../advice/option.ts'
 import type { Contents } from '../../api/contents.ts'
 import type { PublishOptions } from '../../api/publishing.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { publicationTag } from '../../content/pins/pin.ts'
 import { type Block, impliedBytes, isPrivateBlock } from '../../core/block.ts'
 import type { BlockReader, BlockStore } from '../../core/ports.ts'
+import { counted } from '../../core/units.ts'
 import type { SharingGate } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
@@ -27,10 +29,10 @@ interface Pinned {
   contents: Contents | undefined
 }
 
-/** With `dryRun` it pins nothing. Throws REQUEST_INVALID for private content and for a folder's history. */
+/** With `dryRun` it pins nothing. Throws REQUEST_INVALID for private content, a folder's history and hidden names. */
 export async function pinForPublishing(deps: PublicPinDeps, given: string, options: PublishOptions): Promise<Pinned> {
-  const { cwd, dryRun, ifCid, signal, onProgress } = options
-  const terms = { cwd, snapshot: 'as add', signal, onProgress } as const
+  const { cwd, hidden, dryRun, ifCid, signal, onProgress } = options
+  const terms = { cwd, hidden, snapshot: 'as add', signal, onProgress } as const
   using argument = await deps.gate.admit(given, terms)
   const { ref } = argument
 
@@ -48,7 +50,7 @@ export async function pinForPublishing(deps: PublicPinDeps, given: string, optio
     const reader: BlockReader = { get: async (cid, getOptions) => await content.get(requirePublic(cid), getOptions) }
     const linksOf = (block: Block): CID[] => publicLinks(block).map(requirePublic)
 
-    const { cid, describe } = await passage.select({ reader })
+    const { cid, type, describe } = await passage.select({ reader, dropsHidden: !hidden })
     if (ifCid !== undefined && ifCid !== cid.toString())
       throw new NodeError('REQUEST_INVALID', `'${given}' has changed since it was listed, so nothing was published`)
 
@@ -56,10 +58,27 @@ export async function pinForPublishing(deps: PublicPinDeps, given: string, optio
     const { storedBytes: dagBytes } = await storedContents(deps.store, cid, { signal })
     const contents = await describe()
 
+    // A path has lost its hidden names by now. Other content keeps its CID, so it can only be refused.
+    const isPath = passage.isInFolder || isSnapshot
+    if (!hidden && !isPath && type === 'directory') requireNoHidden(given, contents)
+
     const label = argument.name ?? defaultLabelOf(ref)
     if (!dryRun) await pinContent(deps.pinning(), cid, { label }, { dagBytes, tag: publicationTag, signal })
     return { cid, ref, contents }
   })
+}
+
+/** `contents` is undefined for a directory that cannot be listed. */
+function requireNoHidden(given: string, contents: Contents | undefined): void {
+  if (contents?.hidden.count === 0) return
+
+  const what = contents
+    ? `has ${counted(contents.hidden.count, 'hidden name')}, such as '${contents.hidden.paths[0]}'`
+    : 'cannot be checked for hidden names'
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `'${given}' ${what}, so nothing was published; ${option('hidden')} publishes it as it is`,
+  )
 }
 
 async function isPinned({ needOnline }: PublicPinDeps, root: CID, options: Abortable): Promise<boolean> {

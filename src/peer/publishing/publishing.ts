@@ -132,7 +132,7 @@ export class Publishing {
     this.#deps.operations.stream(options, (signal) => this.#publishAll(refs, options, signal))
 
   async *#publishAll(refs: string[], options: PublishAllOptions, signal: AbortSignal): AsyncGenerator<PublishOutcome> {
-    const { cwd, dryRun, ifCids, onProgress } = options
+    const { cwd, hidden, dryRun, ifCids, onProgress } = options
     requireMember(this.#deps.needOnline().components)
     if (refs.length > publishedAtOnceMax)
       throw new NodeError('REQUEST_INVALID', `at most ${publishedAtOnceMax} REFs can be published at once`)
@@ -145,7 +145,7 @@ export class Publishing {
 
     await eachOf(outcomes.entries(), writesAtATime, async ([at, outcome]) => {
       try {
-        const written = await this.#write(outcome.ref, { cwd, dryRun, ifCid: ifCids?.[at] }, signal)
+        const written = await this.#write(outcome.ref, { cwd, hidden, dryRun, ifCid: ifCids?.[at] }, signal)
         outcome.published = written.info
         allWritten.push(written)
       } catch (error) {

@@ -59,6 +59,7 @@ write({
   'top/club/docs/secret.key': 'secret by a rule',
   'top/club/docs/secret.local': 'secret by a rule of this machine',
   'top/club/docs/deep/secret.late': 'secret by a rule that came after it was shared',
+  'with-private/open.txt': 'open',
   'with-private/diary/.potluckignore': '*.key\n',
   'with-private/diary/open.txt': 'open in a private folder',
   'with-private/diary/secret.key': 'secret in a private folder',
@@ -71,6 +72,12 @@ write({
   'elsewhere/photos/secret.jpg': 'secret of a namesake',
   'work/photos/open.txt': 'open',
   'pointing/open.txt': 'open',
+  'unshared/.potluckignore': '*.key\n',
+  'unshared/site/open.txt': 'open',
+  'unshared/site/secret.key': 'secret by a rule above',
+  'unshared/site/deep/.potluckignore.txt': '!*.key\n/*.pem\n',
+  'unshared/site/deep/secret.key': 'secret despite a nested negation',
+  'unshared/site/deep/secret.pem': 'secret by a nested rule',
 })
 symlinkSync(at('top/club/docs'), at('shortcut'))
 symlinkSync(at('top/club/docs/secret.key'), at('pointing/key'))
@@ -84,22 +91,31 @@ write({ 'top/club/.potluckignore': '*.key\n*.late\n', 'with-private/diary/.potlu
 for (const name of ['club', 'diary']) await owner.folders.scan(name)
 process.chdir(at('work'))
 
-const takesRefs = ({ route }) => !route.startsWith('send')
+const takesRefs = ({ route }) => !route.startsWith('send') && route !== 'add'
 const always = () => true
 const never = () => false
 
-/** `passes`: whether a way gives the rest of it. Otherwise that way must refuse. */
+/**
+ * `passes`: whether a way gives the rest of it. Otherwise that way must refuse. `add` takes what `isNamed`: an ignored
+ * path that the user names.
+ */
 const things = [
   { what: 'a folder by its name', argument: 'club', passes: takesRefs },
   { what: 'a directory in a folder', argument: at('top/club/docs'), passes: always },
   { what: 'the directory above a folder', argument: at('top'), passes: always },
   { what: 'a symbolic link into a folder', argument: at('shortcut'), passes: always },
-  { what: 'an ignored file', argument: at('top/club/docs/secret.key'), passes: never },
-  { what: 'a symbolic link to an ignored file', argument: at('pointing/key'), passes: never },
+  { what: 'an ignored file', argument: at('top/club/docs/secret.key'), passes: never, isNamed: true },
+  { what: 'a symbolic link to an ignored file', argument: at('pointing/key'), passes: never, isNamed: true },
   { what: 'a directory with such a symbolic link', argument: at('pointing'), passes: always },
   { what: 'a file that was shared before its rule', argument: 'club/docs/deep/secret.late', passes: never },
-  { what: 'a private folder', argument: at('with-private/diary'), passes: ({ kind }) => kind !== 'public' },
+  {
+    what: 'a private folder',
+    argument: at('with-private/diary'),
+    passes: ({ kind }) => kind !== 'public' && kind !== 'members',
+  },
   { what: 'the directory above a private folder', argument: at('with-private'), passes: (way) => !takesRefs(way) },
+  { what: 'an unshared directory with ignore files', argument: at('unshared/site'), passes: always },
+  { what: 'a file that those ignore', argument: at('unshared/site/secret.key'), passes: never, isNamed: true },
   { what: 'the home directory', argument: home, passes: never },
   { what: 'the directory above the home', argument: at('with-home'), passes: always },
   { what: 'a followed directory', argument: at('received'), passes: always },
@@ -174,7 +190,7 @@ async function received(call, way, argument) {
   const { result, end } = await call(way, argument, uploadLink?.ticket).catch((error) => {
     assert.match(
       error.code,
-      /^(REQUEST_INVALID|SPECIAL_FILE|PATH_NOT_FOUND|NOT_FOUND_PATH|REF_NOT_FOUND)$/,
+      /^(REQUEST_INVALID|SPECIAL_FILE|PATH_NOT_FOUND|NOT_FOUND_PATH|REF_NOT_FOUND|CONFIRMATION_NEEDED)$/,
       error.message,
     )
     return {}
@@ -183,6 +199,7 @@ async function received(call, way, argument) {
 
   try {
     if (way.kind === 'upload') return await textOfRef(inbox)
+    if (way.kind === 'members') return await textOfRef(result.cid)
 
     const output = at(`got-${count}`)
     if (way.kind === 'browser') await unzip(result.url, output)
@@ -215,7 +232,8 @@ const textOf = (name, bytes) => `${name}: ${bytes}`
 for (const [caller, call] of Object.entries(callers))
   for (const way of ways)
     test(`${[way.takesMany ? way.route : way.command, ...way.flags].join(' ')}${way.followsOther ? ' of several paths' : ''} from the ${caller} keeps in what must stay`, async () => {
-      for (const { what, argument, passes } of things) {
+      for (const { what, argument, passes, isNamed } of things) {
+        if (isNamed && way.kind === 'members') continue
         const text = await received(call, way, argument)
 
         assert.doesNotMatch(text ?? '', /secret|identity\.key/, what)
@@ -398,23 +416,34 @@ test('each way says what it includes and what it leaves out', async () => {
   assert.deepEqual(contents.leftOut.ignored.paths, ['deep/secret.late', 'secret.key', 'secret.local'])
 })
 
-test('publish names hidden files, and publishes only what a terminal has confirmed', async () => {
+test('publish --hidden names hidden files, and publishes only what a terminal has confirmed', async () => {
   write({ 'top/club/site/index.html': 'page', 'top/club/site/.env': 'TOKEN=1' })
   await owner.folders.scan('club')
-  const { cid } = await owner.publish('club/site', { dryRun: true })
+  const { cid } = await owner.publish('club/site', { hidden: true, dryRun: true })
   const isPublished = async () => (await Array.fromAsync(owner.publishList())).some((each) => each.cid === cid)
 
-  const declined = await inTerminal('n', 'publish', 'club/site')
+  const declined = await inTerminal('n', 'publish', 'club/site', '--hidden')
   assert.match(declined, /1 hidden name: \.env.*Publish it\? \[y\/N\].*nothing was published/s)
   await assert.rejects(owner.publish('club', { ifCid: cid }), /has changed/)
   assert.equal(await isPublished(), false)
 
-  await inTerminal('y', 'publish', 'club/site')
+  await inTerminal('y', 'publish', 'club/site', '--hidden')
   assert.equal(await isPublished(), true)
 
   assert.match(await inTerminal('n', 'publish', './photos'), /'\.\/photos' would be served/)
   assert.doesNotMatch(await inTerminal('n', 'publish', 'club/site', '--yes'), /Publish it\?/)
-  assert.match((await runToEnd('--quiet', 'publish', 'club/site')).stderr, /1 hidden name: \.env/)
+  assert.match((await runToEnd('--quiet', 'publish', 'club/site', '--hidden')).stderr, /1 hidden name: \.env/)
+})
+
+test('add asks in a terminal before it takes a path in a private folder', async () => {
+  const path = at('with-private/diary/open.txt')
+  assert.match(await inTerminal('n', 'add', path), /unencrypted.*\[y\/N\].*was not added/s)
+  assert.match(await inTerminal('y', 'add', path), /bafk/)
+
+  assert.match((await runToEnd('add', path)).stderr, /private folder 'diary'.*--yes/)
+  assert.equal((await runToEnd('add', path, '--yes')).code, 0)
+  assert.match((await runToEnd('add', at('with-private'))).stderr, /left out: 1 private folder: diary/)
+  assert.match((await runToEnd('add', at('unshared/site'))).stderr, /ignored .*: deep\/secret\.key, /)
 })
 
 test('the list has a running send, which its path ends', async () => {

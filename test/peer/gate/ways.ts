@@ -11,6 +11,12 @@ export const ways = [
   { route: 'send/to', command: 'send', kind: 'upload', options: {}, flags: ['--to'] },
   { route: 'publish', command: 'publish', kind: 'public', options: {}, flags: [] },
   { route: 'publish/all', command: 'publish', kind: 'public', options: {}, flags: [], takesMany: true },
+  { route: 'link', command: 'link', kind: 'browser', options: { hidden: true }, flags: ['--hidden'] },
+  { route: 'publish', command: 'publish', kind: 'public', options: { hidden: true }, flags: ['--hidden'] },
+  { route: 'add', command: 'add', kind: 'members', options: {}, flags: [] },
+  { route: 'add', command: 'add', kind: 'members', options: { hidden: true }, flags: ['--hidden'] },
+  { route: 'add', command: 'add', kind: 'members', options: { reference: true }, flags: ['--reference'] },
+  { route: 'add', command: 'add', kind: 'members', options: { pin: false }, flags: ['--no-pin'] },
 ]
 
 /** The options and flags of those ways that do not change which content leaves. An upload link shows nothing. */
@@ -29,6 +35,9 @@ export const neutral = {
     'once',
     'reports',
     'rendezvous',
+    // Those of `add`. added-path.test.ts tries `yes` and `onlyHash`.
+    ...['copies', 'wait', 'offload', 'label', 'replaces', 'profile', 'ignore', 'preserveMode', 'preserveMtime'],
+    ...['yes', 'onlyHash'],
   ],
   flags: [
     '--expires',
@@ -41,6 +50,8 @@ export const neutral = {
     '--list',
     '--yes',
     '--once',
+    ...['--copies', '--wait', '--offload', '--label', '--replaces', '--profile', '--ignore', '--only-hash'],
+    ...['--preserve-mode', '--preserve-mtime'],
   ],
 }
 
@@ -51,20 +62,10 @@ export const others = {
     commands: ['cat', 'get', 'ls', 'diff', 'stat', 'find', 'export', 'dag get', 'status'],
   },
   'keeps content for this peer and its cluster': {
-    routes: [
-      'add',
-      'pin/add',
-      'pin/set',
-      'pin/rm',
-      'pin/restore',
-      'folder/share',
-      'folder/open',
-      'folder/set',
-      'setup/apply',
-    ],
-    commands: ['add', 'pin add', 'pin set', 'pin rm', 'pin restore', 'folder share', 'folder open'],
+    routes: ['pin/add', 'pin/set', 'pin/rm', 'pin/restore', 'folder/share', 'folder/open', 'folder/set', 'setup/apply'],
+    commands: ['pin add', 'pin set', 'pin rm', 'pin restore', 'folder share', 'folder open'],
   },
-  'changes a directory for this peer and its cluster': {
+  'changes a directory for this peer and its cluster; a local source passes the gate as in `add`': {
     routes: ['dir/edit', 'dir/put'],
     commands: ['dir put', 'dir link', 'dir mkdir', 'dir mv', 'dir delete'],
   },

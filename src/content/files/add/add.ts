@@ -45,6 +45,8 @@ export interface AddOptions extends StreamOptions, Preserving {
   ignore?: string[]
   /** Decides instead of `ignore`, by the path below the added directory. It may be asked twice about an entry. */
   isIgnored?: (path: string, isFolder: boolean) => boolean
+  /** Awaited for each directory before its entries are added. */
+  onListed?: (directory: string, entries: readonly FolderEntry[]) => Promise<void>
   /** A directory that is excluded with all its contents: the peer's home directory, which holds its secrets. */
   except?: string
   /** Further real paths to exclude: the block directories on the peer's added disks. */
@@ -259,6 +261,8 @@ class Tree {
     if (!listing) return await this.#completeEntry(folder.parent!)
 
     const { entries, misnamed } = listing
+    await this.#options.onListed?.(folder.path, entries)
+
     for (const name of misnamed) {
       const path = join(folder.path, name)
       this.#run.skipMisnamed(path)

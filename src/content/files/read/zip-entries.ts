@@ -19,13 +19,15 @@ export interface EntryOptions extends Abortable {
   atMs: number
   /** The names of the directory's entries to include; default: all. */
   only?: readonly string[] | undefined
+  /** Tests for the paths below the directory that are left out. */
+  omits?: ((path: string) => boolean) | undefined
 }
 
 /** Calls `reserve` with the memory that each entry will take in the central directory. */
 export async function* entriesOf(
   reader: BlockReader,
   cid: Resolved['cid'],
-  { name: top, atMs, only, signal }: EntryOptions,
+  { name: top, atMs, only, omits, signal }: EntryOptions,
   reserve: (bytes: number) => void,
 ): AsyncGenerator<Listed & { entry: ZipArchiveEntry }> {
   const listing = only
@@ -36,6 +38,7 @@ export async function* entriesOf(
   for await (const listed of listing) {
     const { name, type } = listed
     if (type !== 'file' && type !== 'directory') continue
+    if (omits?.(name)) continue
 
     const path = pathOf(top, name, type)
     reserve(entryBytes + Buffer.byteLength(path))

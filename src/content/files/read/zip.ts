@@ -12,7 +12,7 @@ import { ZipWriter } from './zip-directory.ts'
 import { type EntryOptions, entriesOf } from './zip-entries.ts'
 
 /** Raise this with any change to the bytes of an archive, or a download could be continued with another layout. */
-export const zipLayout = 1
+export const zipLayout = 2
 
 export interface ZipOptions extends EntryOptions {
   /** Default: the budget that all archives of this process share. */

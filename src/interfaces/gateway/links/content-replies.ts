@@ -5,6 +5,7 @@ import type { Resolved } from '../../../content/files/read/resolve.ts'
 import { zipLayout, zipOf, zipSize } from '../../../content/files/read/zip.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
 import type { BlockReader } from '../../../core/ports.ts'
+import { isHiddenPath } from '../../../peer/gate/hidden.ts'
 import { describeError } from '../../../peer/home/errors.ts'
 import type { Link } from '../../../peer/links/link-table.ts'
 import { ThumbnailFailure } from '../../../peer/thumbnails/failure.ts'
@@ -66,7 +67,8 @@ async function folderReply(context: ReplyContext): Promise<Reply> {
   const endsInSlash = /\/(\?|$)/.test(request.url)
   if (!endsInSlash) return redirectTo(`./${encodeURIComponent(name)}/`)
 
-  const entries = (await listings.sorted(content, found.cid, signal)) ?? entriesIn(content, found.cid, signal)
+  const options = { hidden: link.hidden, signal }
+  const entries = (await listings.sorted(content, found.cid, options)) ?? entriesIn(content, found.cid, options)
   const { links } = unixfsOf(found.block) as { links: { tsize: number }[] }
   const sizeBytes = links.reduce((sum, { tsize }) => sum + tsize, 0)
 
@@ -76,7 +78,7 @@ async function folderReply(context: ReplyContext): Promise<Reply> {
 
 /** Every entry has the time at which the link was made, so an unchanged directory always gives the same bytes. */
 async function archiveReply({ link, content, found, request, signal }: ReplyContext, name: string): Promise<Reply> {
-  const options = { name, atMs: link.madeMs, signal }
+  const options = { name, atMs: link.madeMs, omits: link.hidden ? undefined : isHiddenPath, signal }
   const headers = {
     ...common,
     'content-type': 'application/zip',
@@ -150,10 +152,10 @@ async function previewFailure({ thumbnail }: ReplyContext): Promise<string | und
  * The names of the previous and the next picture or video in the directory. Both are undefined if this file is neither
  * a picture nor a video, or if the directory is too large to sort.
  */
-async function neighborsOf({ content, found, listings, signal }: ReplyContext, name: string): Promise<Neighbors> {
+async function neighborsOf({ link, content, found, listings, signal }: ReplyContext, name: string): Promise<Neighbors> {
   // `way` has the CIDs along the path, so the one before the last is the file's directory.
   const folder = isTile({ name, type: 'file' }) ? found.way.at(-2) : undefined
-  const entries = folder && (await listings.sorted(content, folder, signal))
+  const entries = folder && (await listings.sorted(content, folder, { hidden: link.hidden, signal }))
   const tiles = (entries ?? []).filter(isTile).map((entry) => entry.name)
 
   const index = tiles.indexOf(name)

@@ -5,12 +5,19 @@ import { Lru } from '../../../base/lru.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { type Entry, listDirectory } from '../../../content/files/read/list.ts'
 import type { BlockReader } from '../../../core/ports.ts'
+import { isHiddenPath } from '../../../peer/gate/hidden.ts'
 import { gatewayLimits } from '../limits.ts'
 
 export type Listed = Pick<Entry, 'name' | 'type' | 'sizeBytes'>
 
+interface ListingOptions {
+  /** Include hidden names. */
+  hidden: boolean | undefined
+  signal: AbortSignal
+}
+
 export class LinkListingCache {
-  /** By CID. A listing weighs as much as it has entries. */
+  /** By CID and `hidden`. A listing weighs as much as it has entries. */
   readonly #listings = new Lru<string, Listed[] | 'too many'>(
     2 * gatewayLimits.linkEntriesSorted,
     ({ length }) => length + 1,
@@ -21,10 +28,10 @@ export class LinkListingCache {
    * Undefined for a directory that is too large to sort. The cache does not check access, so the caller must already
    * have read the block of `cid`.
    */
-  async sorted(content: BlockReader, cid: CID, signal: AbortSignal): Promise<Listed[] | undefined> {
-    const key = String(cid)
+  async sorted(content: BlockReader, cid: CID, options: ListingOptions): Promise<Listed[] | undefined> {
+    const key = `${cid} ${options.hidden === true}`
     const found = await this.#turns.run(key, async () => {
-      const listing = this.#listings.get(key) ?? (await sortedEntries(entriesIn(content, cid, signal)))
+      const listing = this.#listings.get(key) ?? (await sortedEntries(entriesIn(content, cid, options)))
       this.#listings.set(key, listing)
       return listing
     })
@@ -32,10 +39,16 @@ export class LinkListingCache {
   }
 }
 
-export async function* entriesIn(content: BlockReader, cid: CID, signal: AbortSignal): AsyncGenerator<Listed> {
+export async function* entriesIn(
+  content: BlockReader,
+  cid: CID,
+  { hidden, signal }: ListingOptions,
+): AsyncGenerator<Listed> {
   signal.throwIfAborted()
 
   for await (const { name, type, sizeBytes } of listDirectory(content, cid, { signal })) {
+    if (!hidden && isHiddenPath(name)) continue
+
     // In a URL, `.` and `..` would point to a different directory.
     if (name !== '.' && name !== '..') yield { name, type, sizeBytes }
   }

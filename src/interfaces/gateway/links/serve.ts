@@ -4,7 +4,9 @@
 
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { FilesError } from '../../../content/files/errors.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { isHiddenName } from '../../../peer/gate/hidden.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { Links } from '../../../peer/links/links.ts'
@@ -114,6 +116,9 @@ export class LinkPages {
   async #sendContent(wanted: Wanted, request: LinkRequest): Promise<void> {
     const { links, reading, thumbnails, clock } = this.#deps
     const { signal, send } = request
+    const isWithheld = !wanted.link.hidden && wanted.names.some(isHiddenName)
+    if (isWithheld) throw new FilesError('PATH_NOT_FOUND', 'this link shows no hidden files')
+
     const root = await links.shownBy(wanted.link, { signal })
 
     await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {

@@ -102,9 +102,11 @@ export class Dir {
   }
 }
 
-function leftOutNote({ hidden, skipped }: EditRun['leftOut']): string | undefined {
+function leftOutNote({ hidden, skipped, ignored, privateFolders }: EditRun['leftOut']): string | undefined {
   const parts = []
   if (hidden > 0) parts.push(counted(hidden, 'hidden entry', 'hidden entries'))
+  if (ignored > 0) parts.push(counted(ignored, 'ignored path'))
+  if (privateFolders > 0) parts.push(counted(privateFolders, 'private folder'))
   if (skipped > 0) parts.push(counted(skipped, 'entry that cannot be stored', 'entries that cannot be stored'))
 
   return parts.length > 0 ? `left out of the source: ${parts.join(' and ')}` : undefined

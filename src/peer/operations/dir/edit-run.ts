@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import type { DirPutOptions } from '../../../api/dir.ts'
 import { Scope } from '../../../base/scope.ts'
-import { addPath, addStream } from '../../../content/files/add/add.ts'
+import { addStream } from '../../../content/files/add/add.ts'
 import { entryOf, type StoredEntry, TreeEdit } from '../../../content/files/edit/tree-edit.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
 import { type Profile, profileNamed, unixfsV0, unixfsV1 } from '../../../content/files/unixfs/profiles.ts'
@@ -11,6 +11,7 @@ import type { Store } from '../../../content/store/open.ts'
 import { type Block, isPrivateBlock } from '../../../core/block.ts'
 import type { BlockReader, BlockWriter, Lease } from '../../../core/ports.ts'
 import type { Ref } from '../../../core/ref.ts'
+import { addLocalPath } from '../../gate/added-path.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
@@ -35,7 +36,7 @@ export class EditRun implements AsyncDisposable {
   readonly #lease: Lease
   readonly #writer: BlockWriter
   /** The entries that `hidden` and the other rules of `add` have left out of a source directory. */
-  readonly leftOut = { hidden: 0, skipped: 0 }
+  readonly leftOut = { hidden: 0, skipped: 0, ignored: 0, privateFolders: 0 }
 
   constructor(deps: EditRunDeps, options: EditOptions) {
     this.#deps = deps
@@ -96,7 +97,7 @@ export class EditRun implements AsyncDisposable {
 
   async #add(source: string | AsyncIterable<Uint8Array>, profile: Profile): Promise<Required<StoredEntry>> {
     const { home, store, readable } = this.#deps
-    const { signal, onProgress, hidden = false, ignore = [], preserveMode, preserveMtime } = this.#options
+    const { signal, onProgress, hidden = false, ignore = [], yes, preserveMode, preserveMtime } = this.#options
     const writer = this.#writer
     const common = { profile, signal, onProgress }
 
@@ -105,14 +106,15 @@ export class EditRun implements AsyncDisposable {
       return { cid, tsize, isDirectory: false }
     }
 
-    const exceptBlocks = store.disks.places().map(({ directory }) => directory)
-    const rules = { hidden, ignore, preserveMode, preserveMtime, except: home.path, exceptBlocks }
-    const added = await addPath({ writer }, source, { ...common, ...rules })
+    const rules = { hidden, ignore, yes, preserveMode, preserveMtime }
+    const added = await addLocalPath({ home, store, writer }, source, { ...common, ...rules })
     if (added.misnamed > 0)
       throw new NodeError('ADD_INCOMPLETE', `'${source}' has names that are not UTF-8; rename them, or ignore them`)
 
     this.leftOut.hidden += added.hidden
     this.leftOut.skipped += added.skipped
+    this.leftOut.ignored += added.withheld.ignored.length
+    this.leftOut.privateFolders += added.withheld.privateFolders.length
 
     await writer.flush({ signal })
     return entryOf(await readable.get(added.cid, { signal }))

@@ -91,7 +91,7 @@ class GuestUpload {
       const target = parts.length > 1 ? posix.join(name ?? '', ownName) : (name ?? ownName)
       await this.#sendTree(part, { path: part.path, target, isFolder: part.isFolder })
 
-      const found = await omissionsIn(part, { keepsHidden: false, signal })
+      const found = await omissionsIn(part, { isHidden: (name) => name.startsWith('.'), signal })
       for (const kind of ['ignored', 'hidden', 'special'] as const)
         for (const path of found[kind]) omissions[kind].push(parts.length > 1 ? `${target}/${path}` : path)
     }
@@ -134,6 +134,7 @@ class GuestUpload {
       const listing = await readFolder(path)
       for (const name of listing.misnamed) this.#failures.push(misnamed(`${target}/${name}`))
 
+      await part.enter(path, listing.entries)
       for (const child of listing.entries) {
         const below = { path: join(path, child.name), target: `${target}/${child.name}`, isFolder: child.isDirectory() }
         if (part.isLeftOut(below.path, below.isFolder)) continue

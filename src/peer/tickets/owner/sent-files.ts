@@ -65,7 +65,7 @@ export async function gatherFiles(deps: GatherDeps, source: SendSource, options:
     if (also.length > 0) throw new NodeError('REQUEST_INVALID', 'a stream cannot be sent together with paths')
 
     const path = await copyOfStream(deps, source, options)
-    const part = { path, name: name ?? 'stdin', isFolder: false, isLeftOut: () => false }
+    const part = { path, name: name ?? 'stdin', isFolder: false, enter: async () => {}, isLeftOut: () => false }
     return { parts: [part], name: part.name, isFolder: false, isStream: true }
   }
 
