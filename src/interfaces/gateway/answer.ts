@@ -50,8 +50,8 @@ export interface AnswerOptions extends Listener {
    * has none.
    */
   token: string | undefined
-  /** In an open network: false for a root that is withheld. Everything below any other root is public. */
-  mayServe?: ((root: CID) => boolean) | undefined
+  /** In an open network: false for a block that is withheld. */
+  mayServe?: ((cid: CID) => boolean) | undefined
 }
 
 export interface PendingRequest {
@@ -147,9 +147,8 @@ async function serve(
   const restrict = kind === 'name' ? undefined : onlyIpns
   const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous, restrict }
 
-  await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
-    if (network === 'open' && mayServe?.(resolved.root) === false)
-      throw new Refused(404, 'this gateway serves only its public pins')
+  await reading.run(ref, 'gateway', options, async (stored, resolved, signal) => {
+    const content = network === 'open' && mayServe ? onlyServed(stored, resolved.root, mayServe) : stored
 
     const isHere = (cid: CID) => reading.isHere(cid)
     const atMs = clock.nowMs()
@@ -160,6 +159,20 @@ async function serve(
     // `space` is set for content of a private folder, which browsers must not cache.
     await send(resolved.space ? unstored(reply) : reply)
   })
+}
+
+/** Checks the root at once, and each block as it is read, because anybody can make a root that links to any block. */
+function onlyServed(reader: BlockReader, root: CID, mayServe: (cid: CID) => boolean): BlockReader {
+  const requireServed = (cid: CID): CID => {
+    if (!mayServe(cid)) throw new Refused(404, 'this gateway serves only public content')
+    return cid
+  }
+  requireServed(root)
+
+  const served: BlockReader = { get: async (cid, options) => await reader.get(requireServed(cid), options) }
+  if (reader.use) served.use = async (cid, work, options) => await reader.use!(requireServed(cid), work, options)
+  if (reader.fetchAll) served.fetchAll = (roots, options) => reader.fetchAll!(roots, options)
+  return served
 }
 
 function onlyIpns({ ipns }: NameResolvers): NameResolvers {

@@ -102,7 +102,7 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
 
   return {
     ...(await listenOn(server, { host, port, ...naming })),
-    showsContent: showsContent(options),
+    showsContent: showsContent(options) && (network === 'open' || !options.hasProxy),
     answerLink,
     listenAtHome: (hostPort, admits) => listenAtHome(hostPort, admits, answerLink, deps.drain),
   }

@@ -3,6 +3,7 @@
 // that the application asks for. Each is loaded when it is opened.
 
 import { hkdfSync } from 'node:crypto'
+import type { CID } from 'multiformats/cid'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -12,6 +13,7 @@ import { Proxies } from '../../network/p2p/proxies.ts'
 import type { Config } from '../../peer/home/config.ts'
 import type { Home } from '../../peer/home/home.ts'
 import { version } from '../../peer/home/version.ts'
+import { servingRuleOf } from '../../peer/node/network-wiring.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import type { Gateway } from '../gateway/server.ts'
 import { serveDevices } from '../http/devices/serve.ts'
@@ -132,8 +134,8 @@ async function openGateway(
     const options = {
       ...hostPort(address),
       token,
-      mayServe: peer.rpc.deps.needOnline().components.publicPins?.hasBlock,
-      // Read for each request: an open peer becomes private when it joins a cluster.
+      // These are read for each request: an open peer becomes private when it joins a cluster.
+      mayServe: (cid: CID) => servingRuleOf(peer.rpc.deps.needOnline().components)?.(cid) !== false,
       get network() {
         return peer.settings.network
       },

@@ -23,7 +23,7 @@ interface FetchedContent {
   describe: Selected['describe']
 }
 
-type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'log'>
+type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'log' | 'peer'>
 
 export class LinkContent {
   readonly #deps: ContentDeps
@@ -107,7 +107,10 @@ export class LinkContent {
       // A private folder has a store of its own.
       const { pins } = resolved.space?.store ?? store
       const isAlreadyKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
-      if (!isAlreadyKept) await content.fetchDag(cid, { signal })
+      if (!isAlreadyKept) {
+        await content.fetchDag(cid, { signal })
+        await this.#deps.peer.online?.components.linkBlocks?.withhold([cid], { signal })
+      }
 
       const isPinned = resolved.isPinned === true
       const isPrivate = resolved.space !== undefined

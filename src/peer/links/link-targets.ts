@@ -9,6 +9,7 @@ import { limits } from '../../core/limits.ts'
 import { markOf } from '../../folders/map/item-marks.ts'
 import type { FolderView } from '../gate/folder-filter.ts'
 import type { Passage, Selected } from '../gate/gate.ts'
+import { linkRootPrefix } from '../node/link-blocks.ts'
 import { linkTimes } from './limits.ts'
 import { followItem } from './link-item.ts'
 import { keyOf, type Link, type LinkTable } from './link-table.ts'
@@ -197,7 +198,7 @@ function fieldsOf(item: Link['item']): unknown[] {
 
 /** The name of the store root that protects a link's content from garbage collection. */
 export function rootNameOf({ secret }: Pick<Link, 'secret'>): string {
-  return `link/${keyOf(secret)}`
+  return linkRootPrefix + keyOf(secret)
 }
 
 /** True if the lookup established that the target does not exist, as opposed to failing. */

@@ -9,6 +9,7 @@ import type { Pins } from '../../content/pins/pins.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import type { SharingGate } from '../gate/gate.ts'
+import type { LinkBlocks } from '../node/link-blocks.ts'
 import type { Online } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Issued, TicketTerms } from '../tickets/owner/issue.ts'
@@ -32,10 +33,13 @@ export interface LinksDeps extends ReceivingDeps {
   }
   /** Determines the base URL of links, and who can reach it. */
   opening: LinkReachability
-  /** While the peer is online, provides the open folders, the labels of pins and the proof of elapsed time. */
+  /** While the peer is online, provides the open folders, the labels of pins, the passed time and `linkBlocks`. */
   peer: {
     readonly online:
-      | { components: { pins: Pick<Pins, 'status' | 'passed'> }; folders?: Pick<AllFolders, 'all'> | undefined }
+      | {
+          components: { pins: Pick<Pins, 'status' | 'passed'>; linkBlocks?: LinkBlocks | undefined }
+          folders?: Pick<AllFolders, 'all'> | undefined
+        }
       | undefined
   }
   clock: Clock

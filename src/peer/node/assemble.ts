@@ -28,6 +28,7 @@ import type { Ipns } from '../../network/routing/ipns.ts'
 import { isolatedPorts } from './alone.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { openFormerRights } from './former-rights.ts'
+import type { LinkBlocks } from './link-blocks.ts'
 import { openFetching, openPublishing } from './network-wiring.ts'
 import type { PublicPins } from './public-pins.ts'
 import { providing, announced as withAnnouncements } from './roots.ts'
@@ -69,6 +70,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   https?: HttpsGet
   /** If set, nothing else is announced or served. */
   publicPins?: PublicPins | undefined
+  linkBlocks?: LinkBlocks | undefined
   measure: PinsDeps['measure']
   /** Called when content has been released, so that garbage collection can run. */
   onReleased(): void
@@ -88,6 +90,8 @@ export interface Components extends AsyncDisposable {
   readonly announcer: Announcer
   /** Set in the open network if the store has a cluster's content, which must not be served. */
   readonly publicPins: PublicPins | undefined
+  /** Set in the open network, where the content of links must not be served by its CID. */
+  readonly linkBlocks: LinkBlocks | undefined
   /** True in the open network, where the records are this peer's alone and `members` is empty. */
   readonly isAlone: boolean
   readonly findProviders: FindProviders
@@ -168,6 +172,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     exchange,
     announcer,
     publicPins: ports.publicPins,
+    linkBlocks: ports.linkBlocks,
     isAlone,
     findProviders,
     findHere,

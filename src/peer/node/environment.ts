@@ -25,6 +25,7 @@ import { makeReserve, withReserve } from '../home/reserve.ts'
 import { version } from '../home/version.ts'
 import { assemble } from './assemble.ts'
 import { assembleOnline } from './assemble-online.ts'
+import { LinkBlocks } from './link-blocks.ts'
 import type { Environment, Online, OnlineDeps, OnlinePorts } from './online.ts'
 import { enterNetwork } from './open-network.ts'
 import { PublicPins } from './public-pins.ts'
@@ -57,6 +58,7 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   // `withholds` is true in the open network if the store has a cluster's content. Only public pins are then served.
   const { withholds } = await enterNetwork({ home, store, log }, config.network)
   const publicPins = withholds ? new PublicPins({ store, linksOf, log }) : undefined
+  const linkBlocks = config.network === 'open' ? await LinkBlocks.open({ store, linksOf, clock, log }) : undefined
 
   await using scope = new Scope()
   const identity = await readOrMake(home, 'identity.key', () => newIdentity())
@@ -73,7 +75,7 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   const ports: OnlinePorts = {
     ...deps,
     host,
-    assemble: (given, settings) => assemble({ ...given, publicPins }, settings),
+    assemble: (given, settings) => assemble({ ...given, publicPins, linkBlocks }, settings),
     ...directoryPorts(deps),
   }
   return await assembleOnline(ports, config, scope)

@@ -17,6 +17,7 @@ import { providerSearch } from '../../network/routing/find.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
 import type { ClusterComponents, ClusterPorts } from './cluster.ts'
+import type { LinkBlocks } from './link-blocks.ts'
 import type { PublicPins } from './public-pins.ts'
 
 /** The part of `Ports` (assemble.ts) that is used here. */
@@ -29,6 +30,7 @@ interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'sig
   hubs?: HubIndex
   https?: HttpsGet
   publicPins?: PublicPins | undefined
+  linkBlocks?: LinkBlocks | undefined
 }
 
 type NetworkSettings = ExchangeOptions & { private: boolean; provide?: ProvideScope }
@@ -39,6 +41,15 @@ interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pi
 
 async function* noHolders() {}
 
+/** Whether strangers may get a block. Undefined in a private network, which serves only members. */
+export function servingRuleOf({
+  publicPins,
+  linkBlocks,
+}: Pick<NetworkPorts, 'publicPins' | 'linkBlocks'>): ((cid: CID) => boolean) | undefined {
+  if (!publicPins) return linkBlocks?.mayServe
+  return (cid) => publicPins.hasBlock(cid) && linkBlocks?.mayServe(cid) !== false
+}
+
 // The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
 // exchange's connected peers and the pins, which fetch through the exchange.
 export async function openFetching(
@@ -48,13 +59,14 @@ export async function openFetching(
 ): Promise<{ exchange: Exchange; findHere: FindProviders; findProviders: FindProviders }> {
   const { network, admission, dht, store, linksOf, clock, log } = ports
   const exchangeNetwork = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
-  const mayServe = ports.publicPins?.hasBlock
+  const mayServe = servingRuleOf(ports)
 
   const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
   const search = { self: network.self, network, store, dht, holders, askConnected, clock, log }
 
   // `findHere` answers the queries of other peers, so it must not reveal content that this peer does not serve.
-  const searchForOthers = mayServe ? { ...search, store: { has: mayServe }, holders: noHolders } : search
+  const served = { has: (cid: CID) => store.has(cid) && mayServe?.(cid) !== false }
+  const searchForOthers = mayServe ? { ...search, store: served, holders: noHolders } : search
   const findHere = providerSearch(searchForOthers)
   const findProviders = providerSearch({ ...search, hubs: ports.hubs })
 
@@ -95,7 +107,7 @@ export async function openFetching(
 }
 
 export async function openPublishing(
-  { dht, network, store, roots, tables, signer, clock, random, log, publicPins }: NetworkPorts,
+  { dht, network, store, roots, tables, signer, clock, random, log, publicPins, linkBlocks }: NetworkPorts,
   settings: NetworkSettings,
   membership: Membership,
 ): Promise<{ announcer: Announcer; ipns: Ipns; workers: Worker[] }> {
@@ -111,7 +123,8 @@ export async function openPublishing(
   const childrenOf = (cid: CID, signal: AbortSignal) => entriesBelow(store, cid, signal)
   const inner = settings.private ? undefined : { childrenOf, scope: settings.provide ?? 'files' }
   const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster }, { inner })
-  const announcer = publicPins?.guard(baseAnnouncer) ?? baseAnnouncer
+  const withoutLinks = linkBlocks?.guard(baseAnnouncer) ?? baseAnnouncer
+  const announcer = publicPins?.guard(withoutLinks) ?? withoutLinks
 
   const workers = [...announcer.workers, ipns]
   // Pins are not the only roots, so any root counts as kept until its block has been collected.
