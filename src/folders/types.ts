@@ -74,6 +74,11 @@ export interface Edit {
    * equals the item that it replaces. Also set for the deletion of a file whose directory was moved and replaced.
    */
   isDistinct?: boolean | undefined
+  /**
+   * The old item may have left before `now` took its name. It is recorded as deleted, so that its links end. Unlike
+   * with `isDistinct`, concurrent changes and conflict copies are treated as for an edit.
+   */
+  isRecreated?: boolean | undefined
   /** Set for a new path: the nearest directory above it that has a version on this disk. */
   within?: TaggedPath | undefined
 }

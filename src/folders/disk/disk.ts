@@ -129,7 +129,7 @@ export class Disk implements FolderDisk {
     this.#root = root
     this.#exclusions = exclusions
 
-    this.#watchQueue = new WatchQueue(deps, root.path, () => this.#scheduleCheck())
+    this.#watchQueue = new WatchQueue(parts, root.path, () => this.#scheduleCheck())
     this.#scheduler = this.#createScheduler(options)
 
     this.#unsubscribe = this.#subscribe()

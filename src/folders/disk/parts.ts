@@ -24,6 +24,7 @@ import { PendingFollowers } from './moves/remote/pending-followers.ts'
 import { SelectionMoves } from './moves/selection-moves.ts'
 import { Reports } from './reports.ts'
 import { Deletions } from './scan/deletions.ts'
+import { EntryEvents } from './scan/entry-events.ts'
 import { Exclusions } from './scan/exclusions.ts'
 import { Stubs } from './scan/stubs.ts'
 import { Databases } from './sqlite/databases.ts'
@@ -89,6 +90,7 @@ export interface DiskParts extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared
   leftovers: Leftovers
   /** The files that iCloud leaves in place of evicted ones. */
   stubs: Stubs
+  entryEvents: EntryEvents
 }
 
 export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileIndex): DiskParts {
@@ -120,6 +122,7 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
     }),
     damage: new CrashDamage(base),
     reports: new Reports(index),
+    entryEvents: new EntryEvents(index),
     held: new HeldFiles(base),
   }
 

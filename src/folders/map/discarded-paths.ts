@@ -12,6 +12,9 @@ const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
  */
 const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
 
+/** The longest time between the steps of one save. */
+export const saveMs = 10_000
+
 const hasBackupName = (path: string): boolean => asBackup.test(`/${path}`)
 
 export const isIntoTrash = (from: string, to: string): boolean => inTrash.test(to) && !inTrash.test(from)

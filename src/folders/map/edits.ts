@@ -14,7 +14,7 @@ import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './direct
 import { addEntry, emptyRow, endEntries, isSameContent, isSameDot, isSuspect, keyOfDot } from './entries.ts'
 import { withExtensions } from './extensions.ts'
 import { mapLimits } from './limits.ts'
-import { linkRenames, type Rename } from './link-renames.ts'
+import { impliedEntry, linkRenames, type Rename } from './link-renames.ts'
 import { isTakenByOtherRow, LoadedRows, type Rows } from './loaded-rows.ts'
 import { departureOf, lastOf, type Stranded } from './renames.ts'
 import {
@@ -268,7 +268,8 @@ class RowEditor {
   }
 
   /** Makes way for an edit's new entry, and returns the dot for that entry. */
-  #endReplaced(rows: Rows, name: string, { tag, rowName, dots }: Replaced, { now, isDistinct }: Edit): Dot {
+  #endReplaced(rows: Rows, name: string, { tag, rowName, dots }: Replaced, edit: Edit): Dot {
+    const { now, isDistinct, isRecreated } = edit
     const isFile = now!.type !== 'folder'
 
     // An unrelated file that takes over the path must not look like an edit, so the old file gets its own deletion.
@@ -276,6 +277,14 @@ class RowEditor {
     if (needsOwnDeletion) {
       this.#end(rows, [rowName, name], dots, this.nextDot())
       return this.nextDot()
+    }
+
+    // A directory that existed only through its contents needs a version, to record that it has ended.
+    const wasImplied = isRecreated && !isDistinct && !isFile && dots.size === 0
+    if (wasImplied) {
+      const implied = impliedEntry(this.nextDot(), now!, this.#author.nowMs)
+      rows.set(name, addEntry(rows.get(name)!, implied))
+      dots.add(keyOfDot(implied.dot))
     }
 
     const dot = this.nextDot()
@@ -286,7 +295,8 @@ class RowEditor {
     if (continuesFile) this.#moveCopiesToOwnRows(rows, name, dots)
 
     this.#end(rows, [rowName, name], dots, dot)
-    return dot
+    // If the new entry has another dot than the one that ends the old, that is a deletion.
+    return isRecreated ? this.nextDot() : dot
   }
 
   /** Gives the conflict copies of a file that is about to be deleted their own rows, unless they are deleted too. */

@@ -3,22 +3,20 @@
 // A *mark* remembers the write (the *dot*) that was current at the item's path. From there, the history in the map
 // (renames.ts) leads through edits, renames and replacements to the present. So it does not matter on which machine a
 // change was made, or whether this one was running. Nothing here changes the map or reads a clock.
+//
+// A deletion ends an item, however soon another takes its name: a move out of the folder looks the same.
 import type { CID } from 'multiformats/cid'
 import type { Ignores } from '../ignore/left-out.ts'
-import { isDiscarded, isIntoTrash } from './discarded-paths.ts'
+import { isDiscarded, isIntoTrash, saveMs } from './discarded-paths.ts'
 import { entriesAt, isSameContent, isSuspect, keyOfDot } from './entries.ts'
 import { withAncestors } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt, rowsWithin, searchRows } from './paths.ts'
-import { arrivalOf, departureOf, lastOf } from './renames.ts'
+import { arrivalOf, type Departure, departureOf, lastOf } from './renames.ts'
 import { isShown } from './shown.ts'
 import { mayBeThinned } from './thinning.ts'
 import type { Directory, Entry, Row, Summary, Version } from './types.ts'
 
-/** A new item replaces a deleted one if it takes the name within this time, however often the path is read meanwhile. */
-export const saveMs = 10_000
-/** The same for an item that nobody has found missing, such as the output of a build. */
-export const rebuildMs = 60_000
 /** More steps than a row has versions. It only ends cycles, which a map from another machine may have. */
 const stepsMax = 2_000
 
@@ -111,7 +109,8 @@ class ItemTrace {
       if (!this.#isOutOfBounds(path)) this.#lastPath = path
 
       const next = await this.#stepAfter(step)
-      if (next === 'stays' && path === this.#lastPath) return { isPresent: true, path }
+      const isPresent = next === 'stays' && path === this.#lastPath && !(await this.#hasLostParent(step))
+      if (isPresent) return { isPresent, path }
       step = next === 'stays' ? undefined : next
     }
 
@@ -163,16 +162,32 @@ class ItemTrace {
 
     if (!departure || mayBeThinned(row.past, last.untilMs)) return await this.#acrossGap(path, last.untilMs)
 
-    // The item was deleted. If its directory was renamed too, a replacement can only be in that directory.
-    const carried = await this.#withMovedParent(path, last.untilMs - 1, last.untilMs + rebuildMs)
-    const isInBackup = carried !== undefined && this.#isBackup(carried.path)
-    return await this.#replacementOf(carried && !isInBackup ? carried.path : path, last)
+    // The item was deleted. That is part of a save only if its directory was given a backup name.
+    const carried = await this.#withMovedParent(path, last.untilMs - 1, last.untilMs + saveMs)
+    if (carried && this.#isBackup(carried.path)) return await this.#replacementOf(path, last)
+
+    // An edit that the deleting machine had not seen keeps the file.
+    const { by } = departure
+    const isConcurrent = ({ dot, atMs }: Entry): boolean =>
+      atMs < last.untilMs && (dot.writer !== by.writer || dot.count < by.count)
+    const entry = this.#laterEntries(row, last.untilMs).find(isConcurrent)
+    return entry && { path, entry, sinceMs: last.untilMs }
   }
 
-  /** The item that took a path right after `last` had ended, or that was written concurrently. */
+  /** True if a directory above the item was deleted. What has its path now is then in another directory. */
+  async #hasLostParent({ path, sinceMs }: Step): Promise<boolean> {
+    const { nodes, top } = this.#view
+
+    for (const departure of await this.#parentDepartures(path, sinceMs)) {
+      if (!(await arrivalOf(nodes, top, departure))) return true
+    }
+    return false
+  }
+
+  /** The item that took a path right after `last` had become a backup. */
   async #replacementOf(path: string, last: Version): Promise<Step | undefined> {
     const row = await this.#row(path)
-    const latestMs = last.untilMs + (this.#mark.isGone ? saveMs : rebuildMs)
+    const latestMs = last.untilMs + saveMs
 
     const entry = this.#laterEntries(row, last.untilMs).find(({ atMs }) => atMs <= latestMs)
     if (entry) return { path, entry, sinceMs: last.untilMs }
@@ -183,6 +198,18 @@ class ItemTrace {
 
   /** The item's path after the first rename of one of its parents within a period. */
   async #withMovedParent(path: string, afterMs: number, untilMs = Infinity): Promise<Step | undefined> {
+    const { nodes, top } = this.#view
+
+    for (const departure of await this.#parentDepartures(path, afterMs, untilMs)) {
+      const arrival = await arrivalOf(nodes, top, departure)
+      const rest = path.slice(departure.path.length)
+      if (arrival) return { path: arrival.path + rest, entry: undefined, sinceMs: departure.atMs }
+    }
+    return undefined
+  }
+
+  /** The renames and deletions of a path's parents within a period, the earliest first. */
+  async #parentDepartures(path: string, afterMs: number, untilMs = Infinity): Promise<Departure[]> {
     const { nodes, top } = this.#view
     const parents = withAncestors([path])
     parents.delete(path)
@@ -197,12 +224,7 @@ class ItemTrace {
     }
 
     // Of parents that were renamed together, the nearest one counts.
-    for (const departure of departures.sort((a, b) => a.atMs - b.atMs || b.path.length - a.path.length)) {
-      const arrival = await arrivalOf(nodes, top, departure)
-      const rest = path.slice(departure.path.length)
-      if (arrival) return { path: arrival.path + rest, entry: undefined, sinceMs: departure.atMs }
-    }
-    return undefined
+    return departures.sort((a, b) => a.atMs - b.atMs || b.path.length - a.path.length)
   }
 
   /**
@@ -281,6 +303,22 @@ class ItemTrace {
     const rows = await rowsAt(this.#view.nodes, this.#view.top, [path])
     return rows.get(path)
   }
+}
+
+/**
+ * True if a directory that exists only through its contents has been empty since a time. Its deletion leaves no other
+ * trace in the map.
+ */
+export async function wasEmptied({ nodes, top }: MapView, path: string, sinceMs: number): Promise<boolean> {
+  const rows = await rowsWithin(nodes, top, path)
+  const entries = [...rows].flatMap(([suffix, row]) => (suffix === '' ? [] : entriesIn(row)))
+
+  let filledUntilMs = sinceMs
+  for (const entry of entries.sort((a, b) => a.atMs - b.atMs)) {
+    if (entry.atMs > filledUntilMs) return filledUntilMs > sinceMs
+    filledUntilMs = Math.max(filledUntilMs, 'untilMs' in entry ? entry.untilMs : Infinity)
+  }
+  return false
 }
 
 function entriesIn(row: Row | undefined): (Entry | Version)[] {

@@ -105,14 +105,7 @@ class RenameLinker {
   #linkImplied({ row, renamed }: Move): Row {
     const { nextDot, nowMs } = this.#linking
 
-    // A version that lasted less than this would be taken as the sign of a wrong clock.
-    const shortestLifeMs = 2
-    const implied: Entry = {
-      dot: nextDot(),
-      item: renamed.item,
-      atMs: Math.max(0, nowMs - shortestLifeMs),
-      isCopy: false,
-    }
+    const implied = impliedEntry(nextDot(), renamed.item, nowMs)
     return endEntries(addEntry(row, implied), (entry) => entry === implied, renamed.dot, nowMs)
   }
 
@@ -152,6 +145,13 @@ class RenameLinker {
   #isOfChange({ writer, count }: Dot, renamed: Entry): boolean {
     return writer === renamed.dot.writer && count > this.#linking.countBefore
   }
+}
+
+/** An entry that stands for a directory without one, and is ended at once. */
+export function impliedEntry(dot: Dot, item: Entry['item'], nowMs: number): Entry {
+  // A version that lasted less than this would be taken as the sign of a wrong clock.
+  const shortestLifeMs = 2
+  return { dot, item, atMs: Math.max(0, nowMs - shortestLifeMs), isCopy: false }
 }
 
 /** The row with a new `by` and end time for some of its versions. */

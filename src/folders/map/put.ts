@@ -20,6 +20,7 @@ export interface Put {
   copyOfMs?: number | undefined
   from?: Edit['from']
   isDistinct?: Edit['isDistinct']
+  isRecreated?: Edit['isRecreated']
 }
 
 export async function putState(
@@ -49,9 +50,9 @@ export async function putTagged(
 ): Promise<{ state: State; result: (string | undefined)[]; items: Put['item'][] }> {
   const pathsWithoutTag = puts.filter(({ before }) => before === undefined).map(({ names }) => names.join('/'))
   const shown = await deps.nodes.shownAtAll(state.top, pathsWithoutTag)
-  const edits = puts.map(({ names, item, before, copyOfMs, from, isDistinct }) => {
+  const edits = puts.map(({ names, item, before, copyOfMs, from, isDistinct, isRecreated }) => {
     const path = names.join('/')
-    return { path, before: tagToReplace(before, shown.get(path)), now: item, copyOfMs, from, isDistinct }
+    return { path, before: tagToReplace(before, shown.get(path)), now: item, copyOfMs, from, isDistinct, isRecreated }
   })
 
   const { editor, mover } = rolesOf(author)

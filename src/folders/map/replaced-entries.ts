@@ -26,7 +26,7 @@ export interface Replaced {
  * content, or is dropped.
  */
 export function actionFor(edit: Edit, existing: readonly Entry[], replaced: Replaced): 'write' | 'reuse' | 'drop' {
-  const { now, isLate, isDistinct } = edit
+  const { now, isLate, isDistinct, isRecreated } = edit
   const isUnchanged = existing.some(({ dot, item }) => replaced.dots.has(keyOfDot(dot)) && isSameItem(item, now!))
 
   // A late edit writes a file again only to record where it was renamed from. That is void if the file has changed.
@@ -36,7 +36,7 @@ export function actionFor(edit: Edit, existing: readonly Entry[], replaced: Repl
   const isAlreadyAdded = existing.length > 0 && replaced.dots.size === 0
 
   // A distinct item is a different file that has taken over the path, so it is written even if it equals the old one.
-  if (isDistinct) {
+  if (isDistinct || (isRecreated && now!.type === 'folder')) {
     const hadVersion = replaced.tag !== undefined
     return hadVersion && isAlreadyAdded ? 'reuse' : 'write'
   }

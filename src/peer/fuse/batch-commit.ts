@@ -70,9 +70,10 @@ function changesFolder({ before, now, local }: BatchEntry): boolean {
 }
 
 /** After a commit, makes the committed version the base of the entry's `Place` and inode. */
-function adopt({ place, path, inode, content, stored }: BatchEntry, tag: string | null): void {
+function adopt({ place, path, inode, content, stored, wasVacated }: BatchEntry, tag: string | null): void {
   place.before = tag
   place.sent = undefined
+  if (wasVacated) place.wasVacated = false
 
   if (!inode || tag === null) return
   inode.origin = { path, tag, cid: stored?.cid }

@@ -22,6 +22,7 @@ export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 
   local?: 'due' | 'written' | undefined
   /** The entry was a local file until now, so it goes beside the folder's entry as a conflict copy if they differ. */
   isBeside?: true | undefined
+  wasVacated?: Place['wasVacated']
 }
 
 /** True if a place has uncommitted changes, and is either deleted or has content from a writer that closed it. */
@@ -37,10 +38,21 @@ export function lacksContent({ now, stored, local }: BatchEntry): boolean {
 
 /** Copies the present state of a place for a batch. */
 export function take(place: Place): BatchEntry {
-  const { path, before, changes, inode } = place
+  const { path, before, changes, inode, wasVacated } = place
   const now = inode && { type: inode.type, mode: inode.mode, mtimeMs: inode.mtimeMs, copyOfMs: inode.copyOfMs }
   const content = inode?.closed
-  return { place, path, before, changes, inode, now, origin: inode?.origin, content, stored: content?.stored }
+  return {
+    place,
+    path,
+    before,
+    changes,
+    inode,
+    now,
+    origin: inode?.origin,
+    content,
+    stored: content?.stored,
+    wasVacated,
+  }
 }
 
 /**
@@ -76,7 +88,7 @@ export function changesOf(batch: readonly BatchEntry[]): Change[] {
   const moved = new Set(renamed.filter((entry) => takesHistory(entry, renames)))
 
   return batch.map((entry) => {
-    const { path, before, now, stored, origin, isBeside } = entry
+    const { path, before, now, stored, origin, isBeside, wasVacated } = entry
     const isMoved = moved.has(entry)
 
     return {
@@ -85,6 +97,7 @@ export function changesOf(batch: readonly BatchEntry[]): Change[] {
       now: now && { ...now, stored },
       from: isMoved ? origin : undefined,
       isDistinct: before !== null && isDistinct(entry, isMoved, renames),
+      isRecreated: before !== null && wasVacated && origin?.path !== path,
       isBeside,
     }
   })

@@ -61,6 +61,8 @@ export interface Place {
    * nor shows newer versions of it.
    */
   isPinned?: boolean | undefined
+  /** Since the last commit, the entry was removed, or renamed to anything but a backup. */
+  wasVacated?: boolean | undefined
   /** The number of requests that are using this place. */
   holds: number
 }

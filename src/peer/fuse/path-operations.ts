@@ -6,6 +6,7 @@
 
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
+import { isDiscarded } from '../../folders/map/discarded-paths.ts'
 import { errno } from './errno.ts'
 import { contentOf, type Inode, isBeingWritten, newInode, type Place, setInode, touch } from './inode.ts'
 import { mountLimits } from './limits.ts'
@@ -136,6 +137,7 @@ export class PathOperations {
     await this.#requireRemovable(place, isDirectory)
 
     setInode(place, undefined)
+    place.wasVacated = true
     this.#deps.committer.add([place, ...this.#noteRemovalFrom(parent)])
   }
 
@@ -266,6 +268,7 @@ function moveInode(from: Place, to: Place): void {
   inode.saved ??= inode.content
 
   to.isPinned ||= from.isPinned
+  from.wasVacated ||= !isDiscarded(from.path, to.path)
   setInode(from, undefined)
   setInode(to, inode)
 }

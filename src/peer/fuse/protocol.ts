@@ -47,6 +47,8 @@ export interface Change {
   from?: { path: string; tag: string } | undefined
   /** A different file or directory has taken over the path; see `Edit.isDistinct`. */
   isDistinct?: boolean | undefined
+  /** See `Edit.isRecreated`. */
+  isRecreated?: boolean | undefined
   /** The writer has not seen the folder's entry at this path. If the two differ, this becomes a conflict copy. */
   isBeside?: true | undefined
 }

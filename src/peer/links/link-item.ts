@@ -1,13 +1,15 @@
 // Binds a link into a folder to one file or directory. The link stores a *mark* of that item beside its path, and each
 // lookup moves both to where the item is now. src/folders/map/item-marks.ts decides what counts as the same item.
 import type { CID } from 'multiformats/cid'
+import { saveMs } from '../../folders/map/discarded-paths.ts'
 import {
   earlierMarkOf,
   type ItemMark,
   type MapView,
   markOf,
   newMark,
-  saveMs,
+  type Whereabouts,
+  wasEmptied,
   whereaboutsOf,
 } from '../../folders/map/item-marks.ts'
 import type { Link } from './link-table.ts'
@@ -28,16 +30,36 @@ export interface Followed {
 /** Finds the item of a stored link, which was last at `path`. */
 export async function followItem(view: MapView, link: Link, path: string, times: Times): Promise<Followed> {
   const mark = link.item ?? (await inferredMark(view, link, path, times))
-  const whereabouts = await whereaboutsOf(view, path, mark)
+  const whereabouts = await whereaboutsOfShown(view, path, mark, link.madeMs)
 
   // Whatever the history says, the content that visitors have been getting reveals nothing new.
   const isPresent = whereabouts.isPresent || (await hasContent(view, path, link.shown))
   const presentPath = whereabouts.isPresent ? whereabouts.path : path
   const item = isPresent ? await markOf(view, presentPath) : undefined
-  if (item) return { isPresent, path: presentPath, item }
+  if (item) {
+    const sinceMs = item.dot === undefined ? Math.max(item.sinceMs, await latestIn(view, presentPath)) : item.sinceMs
+    return { isPresent, path: presentPath, item: { ...item, sinceMs } }
+  }
 
   const isGone = !whereabouts.isPresent && times.nowMs - whereabouts.sinceMs > saveMs
   return { isPresent: false, path, item: { ...mark, isGone: mark.isGone || isGone || undefined } }
+}
+
+/** Like `whereaboutsOf`, but a directory without an entry of its own also ends when it loses all its contents. */
+async function whereaboutsOfShown(view: MapView, path: string, mark: ItemMark, madeMs: number): Promise<Whereabouts> {
+  const whereabouts = await whereaboutsOf(view, path, mark)
+  const isImplied = mark.isFolder && mark.dot === undefined
+  if (!isImplied || !whereabouts.isPresent || whereabouts.path !== path) return whereabouts
+
+  const sinceMs = Math.max(mark.sinceMs, madeMs)
+  const hasEnded = (await latestIn(view, path)) > sinceMs && (await wasEmptied(view, path, sinceMs))
+  return hasEnded ? { isPresent: false, path, sinceMs } : whereabouts
+}
+
+/** The time of the last change in a directory. */
+async function latestIn({ nodes, top }: MapView, path: string): Promise<number> {
+  const shown = await nodes.shownAt(top, path.split('/'))
+  return shown?.below?.latestMs ?? 0
 }
 
 /**

@@ -1,7 +1,7 @@
 // Applies the changes of a mount to a folder. A change replaces only the version that the mount has seen, so a
 // concurrent edit from elsewhere results in a conflict copy instead of being lost.
 // A change has the *tag* (the ID) of that version as `before`, and the new state of the path as `now`. Its fields
-// `from`, `isDistinct` and `copyOfMs` describe renames and conflict copies, and are passed on to the folder's `Put`.
+// The fields that describe renames, replacements and conflict copies are passed on to the folder's `Put`.
 import { CID } from 'multiformats/cid'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
@@ -56,7 +56,7 @@ function possibleMarkerPaths(changes: readonly Change[]): string[] {
 
 /** `hidden` is the folder's item that the changed file has hidden, if there is one. */
 function putOf(
-  { path, before, now, from, isDistinct, isBeside }: Change,
+  { path, before, now, from, isDistinct, isRecreated, isBeside }: Change,
   hidden: Item | undefined,
   { options, nowMs }: { options: OpenFolder['options']; nowMs: number },
 ): Put {
@@ -66,7 +66,7 @@ function putOf(
   if (!isConflict) {
     // `null` says that the change replaces no version.
     const replacedTag = isBeside ? null : before
-    return { names, item, copyOfMs: now?.copyOfMs, before: replacedTag, from, isDistinct }
+    return { names, item, copyOfMs: now?.copyOfMs, before: replacedTag, from, isDistinct, isRecreated }
   }
 
   // Keep both: the change goes beside the hidden item, under the name of a conflict copy.

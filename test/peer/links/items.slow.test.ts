@@ -25,6 +25,10 @@ async function started(t, { isPrivate = false, isLean = false, where = 'here' } 
       files.makeFoldersAbove(`/f0/${to}`)
       files.rename(`/f0/${from}`, `/f0/${to}`)
     },
+    moveOut(path) {
+      files.makeFoldersAbove(`/out/${path}`)
+      files.rename(`/f0/${path}`, `/out/${path}`)
+    },
     remove: (path) => files.delete(`/f0/${path}`),
     pause: (ms) => house.run(ms),
   }
@@ -101,8 +105,64 @@ const stories = {
     directory: ['in', 'first'],
   },
   'a save through a temporary file': {
-    act: ({ rename, write }, at) => [write(at('in/new'), 'saved'), rename(at('in/new'), at('in/scan'))],
+    async act({ rename, write, pause }, at) {
+      write(at('in/new'), 'saved')
+      await pause(2)
+      rename(at('in/new'), at('in/scan'))
+    },
     file: ['in/scan', 'saved'],
+  },
+  'two saves in a row, through a temporary file': {
+    act: ({ rename, write }, at) =>
+      ['draft', 'saved'].map((text) => [write(at('in/new'), text), rename(at('in/new'), at('in/scan'))]),
+    needsScans: true,
+    file: ['in/scan', 'saved'],
+  },
+  'a save in place': {
+    act: ({ write }, at) => write(at('in/scan'), 'saved'),
+    file: ['in/scan', 'saved'],
+  },
+  'a save that deletes its backup': {
+    act: ({ rename, write, remove }, at) => [
+      rename(at('in/scan'), at('in/scan~')),
+      write(at('in/scan'), 'saved'),
+      remove(at('in/scan~')),
+    ],
+    needsScans: true,
+    file: ['in/scan', 'saved'],
+    directory: ['in', 'saved'],
+  },
+  'a save with an ignored backup': {
+    act: ({ rename, write }, at) => [rename(at('in/scan'), at('in/scan.orig')), write(at('in/scan'), 'saved')],
+    needsScans: true,
+    file: ['in/scan', 'saved'],
+  },
+  'a file that leaves the folder, and another at once': {
+    act: ({ moveOut, write }, at) => [moveOut(at('in/scan')), write(at('in/scan'), 'other')],
+    file: ['in/scan', gone],
+    directory: ['in', 'other'],
+  },
+  'a file that leaves the folder, and another through a temporary file': {
+    act: ({ moveOut, write, rename }, at) => [
+      write(at('in/scan.tmp'), 'other'),
+      moveOut(at('in/scan')),
+      rename(at('in/scan.tmp'), at('in/scan')),
+    ],
+    file: ['in/scan', gone],
+  },
+  'a file that moves to an ignored path, and another at once': {
+    act: ({ rename, write }, at) => [rename(at('in/scan'), at('in/scan.key')), write(at('in/scan'), 'other')],
+    file: ['in/scan', gone],
+  },
+  'a directory that leaves the folder, and another at once': {
+    act: ({ moveOut, write }, at) => [moveOut(at('in')), write(at('in/scan'), 'other')],
+    file: ['in/scan', gone],
+    directory: ['in', gone],
+  },
+  'a parent that leaves the folder, and another at once': {
+    act: ({ moveOut, write }, at) => [moveOut(at()), write(at('in/scan'), 'other')],
+    file: ['in/scan', gone],
+    directory: ['in', gone],
   },
   'a save that keeps a backup': {
     async act({ rename, write, pause }, at) {
@@ -112,14 +172,14 @@ const stories = {
     },
     file: ['in/scan', 'saved'],
   },
-  'a directory that is built again': {
+  'a directory that is deleted and built again': {
     async act({ remove, write, pause }, at) {
       remove(at('in'))
       await pause(15_000)
       write(at('in/scan'), 'built')
     },
-    file: ['in/scan', 'built'],
-    directory: ['in', 'built'],
+    file: ['in/scan', gone],
+    directory: ['in', gone],
   },
   'a directory that is replaced, with a backup': {
     act: ({ rename, write }, at) => [
@@ -149,8 +209,6 @@ const stories = {
       await pause(2 * minuteMs)
       write(at('in/scan'), 'other')
     },
-    // A single scan cannot tell this from a save.
-    needsScans: true,
     file: ['in/scan', gone],
     directory: ['in', gone],
   },
@@ -171,7 +229,7 @@ for (const setting of settings)
     const told = Object.entries(stories).filter(([, story]) => !story.needsScans || setting.where !== 'here, while off')
     const pathIn = (index) => (path) => (path ? `s${index}/${path}` : `s${index}`)
 
-    user.write('.potluckignore', '*.key\n')
+    user.write('.potluckignore', '*.key\n*.orig\n')
     for (const index of told.keys()) {
       user.write(`s${index}/in/scan`, `first ${index}`)
       user.write(`s${index}/in/more`, `more ${index}`)
@@ -272,6 +330,21 @@ test('a directory that exists only through its files keeps its link when a disk 
   await change(({ rename, write }) => [rename('put', 'sent'), write('put/scan', 'other')])
   assert.deepEqual([await read('/scan'), (await listed()).ref], ['first', 'f0/sent'])
 })
+
+for (const pauseMs of [0, 30_000])
+  test(`a directory that exists only through its files does not pass its link on after ${pauseMs} ms`, async (t) => {
+    const { house, owner, change, link } = await started(t)
+    for (const name of ['left', 'kept']) await house.call(owner.peer.folders.put('f0', `${name}/scan`, bytesOf(name)))
+    await house.run(minuteMs)
+    const [left, kept] = [await link('left'), await link('kept')]
+
+    await change(async ({ moveOut, write, pause }) => {
+      moveOut('left')
+      if (pauseMs > 0) await pause(pauseMs)
+      for (const name of ['left', 'kept']) write(`${name}/scan`, 'new')
+    })
+    assert.deepEqual([await left.read('/scan'), await kept.read('/scan')], [gone, 'new'])
+  })
 
 test('a link is revoked by the present path of its item', async (t) => {
   const { house, owner, change, link } = await started(t)

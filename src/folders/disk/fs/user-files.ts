@@ -58,7 +58,7 @@ import { fillWhole, removeLeftovers } from '../../../content/files/write/tempora
 import type { BlockReader } from '../../../core/ports.ts'
 import { fileTimeOf } from '../../map/dates.ts'
 import type { Loss } from '../../types.ts'
-import { type Watcher, watchTree } from './watch-tree.ts'
+import { type ChangeListener, type Watcher, watchTree } from './watch-tree.ts'
 
 /** The metadata of a directory entry. */
 export interface FileStat {
@@ -190,7 +190,7 @@ export interface UserFiles {
    * Reports changed paths relative to the directory; undefined means that anything may have changed. Calls `fail` if
    * watching stops.
    */
-  watch(folder: string, onChange: (path: string | undefined) => void, fail: (error: Error) => void): Watcher
+  watch(folder: string, onChange: ChangeListener, fail: (error: Error) => void): Watcher
 }
 
 /** From this many paths on, `statAll` is worth a call to a worker thread. */

@@ -13,7 +13,8 @@ import { countEvent, diskEvents } from '../../../content/files/system/disk-event
 import { isTemporary } from '../../../content/files/write/temporary.ts'
 import { deviceCountingLinks, identityOf, isKnownLeaf } from './directory-stats.ts'
 
-type ChangeListener = (path: string | undefined) => void
+/** `changesEntry`: the name has appeared or vanished. Only systems that report such events in order set it. */
+export type ChangeListener = (path: string | undefined, changesEntry?: boolean) => void
 
 export interface Watcher {
   /** True while the directories that existed at the start are being listed. Changes in unlisted ones are missed. */
@@ -184,7 +185,7 @@ class WatchedTree implements Watcher {
       this.#fail(error as Error)
       return
     }
-    this.#onChange(childPath)
+    this.#onChange(childPath, event === 'rename')
   }
 
   /** Updates the watchers of a path at which a directory may have been created, removed or replaced. */

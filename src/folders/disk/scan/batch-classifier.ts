@@ -27,7 +27,7 @@ export class BatchClassifier {
   /** Separates the user's edits from what only changes the index, from crash damage and from bit rot. */
   async classify(batch: Batch): Promise<Classified> {
     const { index, damage } = this.#deps
-    const { read, renamed, replaced, hasWanted, statAtMs } = batch
+    const { read, renamed, replaced, recreated, hasWanted, statAtMs } = batch
     const changes: IndexChange[] = []
     const classified: Classified = { differing: [], suspectFiles: [], damaged: [], changes }
 
@@ -37,7 +37,8 @@ export class BatchClassifier {
       const { path, entry } = inspected
 
       // The item is unchanged, so only its stat is recorded.
-      if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !replaced.has(path)) {
+      const isAnother = replaced.has(path) || recreated.has(path)
+      if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !isAnother) {
         changes.push({ entry: this.#indexer.entryOf(result, entry, statAtMs) })
         continue
       }

@@ -6,8 +6,8 @@ import { discardingWriter } from '../../../content/files/add/add.ts'
 import { codecs } from '../../../core/block.ts'
 import type { Inspected } from '../fs/inspected.ts'
 import { mayChangeUnseen, suspectsAmong } from '../holds/bit-rot.ts'
+import { recreatedAmong } from '../moves/local/detect-recreated.ts'
 import { replacedAmong } from '../moves/local/detect-replaced.ts'
-import type { Origin } from '../moves/local/renames.ts'
 import type { DiskParts } from '../parts.ts'
 import type { Batch, Recheck } from './batch.ts'
 import { BatchClassifier } from './batch-classifier.ts'
@@ -51,8 +51,9 @@ export class BatchReporter {
     const { hasWanted } = index
     const renamed = await this.#deps.origins.renames.claim(read)
     const suspects = await suspectsAmong(inspector, read, renamed)
-    const replaced = this.#replacedAmong(read, renamed)
-    const batch: Batch = { read, statAtMs, inUse, hasWanted, renamed, suspects, replaced }
+    const replaced = this.#amongSelected(replacedAmong(read, renamed))
+    const recreated = this.#amongSelected(await recreatedAmong(this.#deps, read))
+    const batch: Batch = { read, statAtMs, inUse, hasWanted, renamed, suspects, replaced, recreated }
 
     const classified = await this.#classifier.classify(batch)
     const shared = await this.#sharer.shareEdits(batch, classified, { writer, signal })
@@ -61,12 +62,12 @@ export class BatchReporter {
   }
 
   /**
-   * The replaced directories that need new versions. A partly selected directory does not, since its unselected
+   * The replaced paths that need new versions. A partly selected directory does not, since its unselected
    * contents have not been replaced.
    */
-  #replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
+  #amongSelected(replaced: ReadonlySet<string>): Set<string> {
     const { mode, exclusions } = this.#deps
-    const all = mode === 'receive' ? [] : [...replacedAmong(read, renamed)]
+    const all = mode === 'receive' ? [] : [...replaced]
     return new Set(all.filter((path) => exclusions.tracked.relation(path) === 'selected'))
   }
 }

@@ -84,7 +84,7 @@ export class BatchSharer {
   }
 
   /** One edit for each path, in order, followed by the deletions of the old names of partly selected directories. */
-  #editsOf(edited: readonly Read[], { read, renamed, replaced }: Batch): Edit[] {
+  #editsOf(edited: readonly Read[], { read, renamed, replaced, recreated }: Batch): Edit[] {
     const { index, writer, clock } = this.#deps
 
     const enclosing = enclosingDirectories(index, read)
@@ -110,6 +110,7 @@ export class BatchSharer {
         from: old && { path: old.path, tag: old.tag! },
         within: entry ? undefined : enclosing(path),
         isDistinct: replaced.has(path),
+        isRecreated: recreated.has(path),
       }
     })
 

@@ -28,6 +28,8 @@ export interface Batch {
   suspects: ReadonlyMap<string, IndexEntry>
   /** Directories that another directory has replaced. */
   replaced: ReadonlySet<string>
+  /** The paths for `Edit.isRecreated`. */
+  recreated: ReadonlySet<string>
 }
 
 /** The paths of a batch, sorted by what must be done about them. */

@@ -10,6 +10,7 @@ import type { Inspected } from '../fs/inspected.ts'
 import type { UserFiles } from '../fs/user-files.ts'
 import type { Watcher } from '../fs/watch-tree.ts'
 import { diskLimits } from '../limits.ts'
+import type { EntryEvents } from './entry-events.ts'
 
 /** The delays between a file event and the reading of that file. */
 export const debounce = {
@@ -40,6 +41,7 @@ export function needsDebounce({ diskStat, volume }: Inspected, statAtMs: number)
 
 interface WatchQueueDeps {
   files: Pick<UserFiles, 'watch'>
+  entryEvents: Pick<EntryEvents, 'note'>
   log: Log
   clock: Clock
 }
@@ -85,7 +87,10 @@ export class WatchQueue {
     try {
       this.#watcher = this.#deps.files.watch(
         this.#root,
-        (path) => this.suspect(path),
+        (path, changesEntry = false) => {
+          if (path === undefined || !isTemporary(path)) this.#deps.entryEvents.note(path, changesEntry)
+          this.suspect(path)
+        },
         (error) => this.#fail(error),
       )
       this.#hasMissed = true
@@ -142,6 +147,7 @@ export class WatchQueue {
   stop(): void {
     this.#watcher?.close()
     this.#watcher = undefined
+    this.#deps.entryEvents.note(undefined, false)
   }
 
   #fail(error: unknown): void {

@@ -54,7 +54,7 @@ export class MemoryFiles implements MemoryTree {
   readonly notes = new Map<string, string | undefined>()
   readonly bindMounts = new Set<string>()
   /** Called with each changed path. An empty path means that events were lost. */
-  readonly watchers = new Set<(path: string) => void>()
+  readonly watchers = new Set<(path: string, changesEntry: boolean) => void>()
   capacityBytes = Number.POSITIVE_INFINITY
   nameBytesMax = Number.POSITIVE_INFINITY
   /** Called for each change; true drops its watcher event. */
@@ -356,13 +356,15 @@ export class MemoryFiles implements MemoryTree {
       if (parent && isAddedOrRemoved) nodes.set(parentOf(path), { ...parent, ...this.#times() })
     }
 
-    this.#unsyncedStates.push({ nodes: this.#nodes, atMs: this.#clock.nowMs() })
+    const before = this.#nodes
+    this.#unsyncedStates.push({ nodes: before, atMs: this.#clock.nowMs() })
     this.#nodes = nodes
 
     for (const path of paths) {
+      const changesEntry = nodes.get(path)?.id !== before.get(path)?.id
       const isLost = this.losesEvent()
       if (isLost && !this.personality.reportsLostEvents) continue
-      for (const watcher of this.watchers) watcher(isLost ? '' : path)
+      for (const watcher of this.watchers) watcher(isLost ? '' : path, changesEntry)
     }
   }
 }

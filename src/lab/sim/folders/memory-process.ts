@@ -36,7 +36,7 @@ export interface MemoryTree {
   readonly openFiles: ReadonlySet<string>
   readonly sqliteLocks: ReadonlySet<string>
   readonly bindMounts: ReadonlySet<string>
-  readonly watchers: Set<(path: string) => void>
+  readonly watchers: Set<(path: string, changesEntry: boolean) => void>
   readonly nodes: ReadonlyMap<string, MemoryNode>
   /** The error code for an invalid name. Like `isLocked`, it is enforced only for calls through `UserFiles`. */
   refusalOf(name: string): string | undefined
@@ -96,9 +96,9 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
       // A watcher stays with its inode, even if another directory takes the path.
       const id = tree.nodeAt(folder)?.id
       const isWatched = (path: string): boolean => path.startsWith(`${folder}/`) && tree.nodeAt(folder)?.id === id
-      const watcher = (path: string): void => {
+      const watcher = (path: string, changesEntry: boolean): void => {
         if (path === '') onChange(undefined)
-        else if (isWatched(path)) onChange(path.slice(folder.length + 1))
+        else if (isWatched(path)) onChange(path.slice(folder.length + 1), changesEntry)
       }
 
       tree.watchers.add(watcher)
