@@ -48,6 +48,14 @@ export function isOwnWrite({ writer, disk }: WriterIdentity, dot: Dot): boolean 
   return disk?.isFromDisk(dot) ?? dot.writer === writer
 }
 
+/** The write that has ended a version. If that was the deletion of a recreated item, it is the addition after it. */
+function continuationOf({ by, untilMs }: Version, entries: readonly Entry[]): Dot | undefined {
+  if (!by || entries.some(({ dot }) => isSameDot(dot, by))) return by
+
+  const next = { writer: by.writer, count: by.count + 1 }
+  return entries.some(({ dot, atMs }) => isSameDot(dot, next) && atMs === untilMs) ? next : by
+}
+
 /**
  * The live dots that an edit replaces, given the `dots` of the version that the disk has. One of those may have ended
  * and still live on under a later dot:
@@ -74,7 +82,7 @@ export function liveDotsFor(
     if (live.some(({ dot }) => keyOfDot(dot) === key)) liveDots.add(key)
 
     const version = past.find(({ dot }) => keyOfDot(dot) === key)
-    const endedBy = version?.by
+    const endedBy = version && continuationOf(version, [...live, ...past])
     if (!endedBy || seen.has(keyOfDot(endedBy))) continue
 
     const isMovedCopy = (entry: Entry): boolean =>

@@ -26,11 +26,11 @@ import type { Admitted, SharingGate } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import { newPath, pathOf, writable } from '../operations/folders/files.ts'
 import { ListingCache } from '../operations/folders/listings.ts'
-import { placeArrival } from '../operations/folders/naming.ts'
 import { Targets } from '../operations/folders/targets.ts'
 import { followInbox } from './link-item.ts'
 import type { Inbox, Link } from './link-table.ts'
 import { parseUploadPath, uploadTimeOf } from './upload-path.ts'
+import { placeUpload } from './upload-place.ts'
 
 export const inboxLimits = {
   /** The default size limit and lifetime: enough for the photos of a party, and for people to send them. */
@@ -50,6 +50,8 @@ export interface ReceivingDeps {
   /** Throws UPLOADS_FULL. */
   requireRoom: (sizeBytes: number) => Promise<void>
   collectSoon: () => void
+  /** Shares what programs have just written in the folder's mounts. */
+  flushMounts: (folder: OpenFolder, signal: AbortSignal) => Promise<unknown>
   clock: Clock
 }
 
@@ -210,7 +212,7 @@ export class Receiving {
   }
 
   async #receive(secret: string, file: SentFile, progress: Upload, signal: AbortSignal): Promise<number> {
-    const { requireRoom, clock } = this.#deps
+    const { requireRoom, flushMounts, clock } = this.#deps
     const inbox = this.#requireWithinLimits(secret)
     const folder = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
     const path = [...(await this.#requireDirectory(secret, signal)), ...progress.names]
@@ -219,6 +221,7 @@ export class Receiving {
 
     if (!file.content) {
       await this.#addToTotals(secret, progress, 0)
+      await flushMounts(folder, signal)
       await this.#addToFolder(secret, inbox, progress, undefined, signal)
       return 0
     }
@@ -233,6 +236,7 @@ export class Receiving {
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
     await this.#addToTotals(secret, progress, sizeBytes)
     const mtimeMs = uploadTimeOf(file.mtimeMs, clock.nowMs())
+    await flushMounts(folder, signal)
     await this.#addToFolder(secret, inbox, progress, { cid, sizeBytes, dagBytes, mtimeMs }, signal)
     return sizeBytes
   }
@@ -290,26 +294,17 @@ export class Receiving {
   ): Promise<void> {
     return this.#deps.needFolders().write(inbox.folder, signal, async (folder) => {
       const targets = new Targets(requireAccepting(inbox, folder), this.#listings)
-      const directories = content ? upload.names.slice(0, -1) : upload.names
       const top = await this.#requireDirectory(secret, signal)
-      const { above, contents } = await targets.directoryBeside(top, directories)
+      const { names, exists } = await placeUpload(folder, targets, { top, names: upload.names, cid: content?.cid })
+      if (exists) return content && (await folder.state.keepContent([content.cid], { signal }))
 
       // The path is checked again, because a number or another spelling may match an ignore rule.
-      const put = async (names: string[], item: Item): Promise<void> => {
-        await this.#requireShared(folder, names, upload, signal)
-        await folder.state.put([{ names, before: null, item }], { signal, protectsRules: true })
-      }
+      await this.#requireShared(folder, names, upload, signal)
 
-      if (!content) {
-        const exists = await folder.state.nodes.shownAt(folder.state.state.top, above)
-        return exists ? undefined : await put(above, { type: 'folder', mode: 0o755 })
-      }
-
-      // Choose a free name. The outcome is 'skipped' if the directory already has this file.
-      const { name, outcome } = placeArrival(contents, { name: upload.names.at(-1)!, cid: content.cid.toString() })
-      if (outcome === 'skipped') return await folder.state.keepContent([content.cid], { signal })
-
-      await put([...above, name], { type: 'file', ...content, mode: modeAfter(undefined) })
+      const item: Item = content
+        ? { type: 'file', ...content, mode: modeAfter(undefined) }
+        : { type: 'folder', mode: 0o755 }
+      await folder.state.put([{ names, before: null, item }], { signal, protectsRules: true })
     })
   }
 

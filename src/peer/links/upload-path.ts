@@ -3,9 +3,15 @@ import { FilesError } from '../../content/files/errors.ts'
 import { foldedName } from '../../content/files/write/names.ts'
 import { limits } from '../../core/limits.ts'
 import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
+import { SystemFiles } from '../../folders/ignore/system-files.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 
 export const uploadPathLimits = { depthMax: 32, bytesMax: 1024 } as const
+
+const systemFiles = new SystemFiles('')
+
+/** Any machine may have such a file unshared, and would share it as soon as the folder has one of its name. */
+const isSystemFile = (folded: string): boolean => systemFiles.has(folded, false) || systemFiles.has(folded, true)
 
 /** Splits a path below a link's directory at its slashes. Throws NAME_INVALID, without quoting the sender's text. */
 export function parseUploadPath(path: string): string[] {
@@ -29,6 +35,7 @@ function requireHarmless(name: string): void {
     { applies: name.includes('\\'), text: 'contain a backslash' },
     { applies: /[\p{Cc}\p{Cs}\p{Bidi_Control}]/u.test(name), text: 'contain control characters' },
     { applies: folded.startsWith('.'), text: 'start with a dot' },
+    { applies: isSystemFile(folded), text: 'be that of a system file, such as Thumbs.db' },
     { applies: databaseOf(folded) !== undefined, text: 'be that of a database journal' },
     { applies: originalOf(name) !== undefined, text: 'be that of a conflict copy' },
   ]
@@ -39,7 +46,9 @@ function requireHarmless(name: string): void {
 /** True for a name that is refused for the kind of file that has it, and not for its spelling. */
 export function isUnwantedKind(name: string): boolean {
   const folded = foldedName(name)
-  return folded.startsWith('.') || databaseOf(folded) !== undefined || originalOf(name) !== undefined
+  if (folded.startsWith('.') || isSystemFile(folded)) return true
+
+  return databaseOf(folded) !== undefined || originalOf(name) !== undefined
 }
 
 /** A time from 1970 until now. A later one would make the upload look newer than the edits that follow it. */

@@ -379,6 +379,24 @@ for (const setting of [{ where: 'here' }, { where: 'there, while off', isPrivate
     assert.deepEqual([(await links[0].listed()).ref, (await links[2].listed()).upload.closed], ['f0/new', true])
   })
 
+test('an upload takes neither the name of an unshared file, nor that of one which was just saved', async (t) => {
+  const { house, user, files, change, link } = await started(t)
+  await change(({ write }) => write('in/Thumbs.db', 'mine'))
+  const { upload } = await link('in', { upload: true })
+
+  files.losesEvent = () => true
+  for (const path of ['in/notes', 'in/album']) user.write(path, 'mine')
+  const results = await Array.fromAsync(['Thumbs.db', 'a/DESKTOP.INI', 'notes', 'album/photo'], upload)
+  await house.run(2 * hourMs)
+
+  assert.deepEqual(results, ['NAME_INVALID', 'NAME_INVALID', 'ok', 'ok'])
+  const paths = ['Thumbs.db', 'notes', 'notes (2)', 'album', 'album (2)/photo']
+  assert.deepEqual(
+    paths.map((path) => String(Buffer.from(files.bytesAt(`/f0/in/${path}`)))),
+    ['mine', 'mine', 'notes', 'mine', 'album/photo'],
+  )
+})
+
 const firstSeed = Number(process.env.POTLUCK_TEST_SEED ?? 1)
 
 for (const seed of [firstSeed, firstSeed + 1, firstSeed + 2])

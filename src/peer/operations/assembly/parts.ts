@@ -50,7 +50,7 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
   const lifecycle: OnlineLifecycle = assembleLifecycle(base, config, { mounts, keys, served, monitor }, () => overview)
   damagedPins.onChecked = () => monitor.wake()
 
-  const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads })
+  const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads, mounts })
 
   const overview: Overview = assembleOverview(base, { mounts, monitor, publishing: sharing.publishing })
   const wait = assembleWait(base, { mounts, findings })

@@ -4,6 +4,8 @@ import { SharingGate } from '../../gate/gate.ts'
 import type { PublicNames } from '../../ipns/public-names.ts'
 import { Links } from '../../links/links.ts'
 import { type LinkReachability, linkReachabilityOf } from '../../links/reachability.ts'
+import { mountTimes } from '../../mounts/limits.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
 import { Publishing } from '../../publishing/publishing.ts'
 import { Tickets } from '../../tickets/tickets.ts'
@@ -23,11 +25,12 @@ interface SharingDeps {
   publicNames: PublicNames
   lifecycle: OnlineLifecycle
   uploads: Pick<Uploads, 'requireRoom'>
+  mounts: Pick<Mounts, 'flush'>
 }
 
 export function assembleSharing(
   base: PeerBase,
-  { reading, publicNames, lifecycle, uploads }: SharingDeps,
+  { reading, publicNames, lifecycle, uploads, mounts }: SharingDeps,
 ): SharingParts {
   const { ports, state, operations, activities } = base
   const { home, store, readable, environment, linksOf, clock, random, log } = ports
@@ -69,6 +72,7 @@ export function assembleSharing(
     opening,
     tickets,
     requireRoom: (sizeBytes) => uploads.requireRoom(sizeBytes),
+    flushMounts: (folder, signal) => mounts.flush(signal, folder, mountTimes.flushMs),
     clock,
     random,
     log,

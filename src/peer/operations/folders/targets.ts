@@ -52,6 +52,12 @@ export class Targets {
     return target
   }
 
+  /** Makes later lookups avoid a path, as if a file had it. */
+  async reserve(names: readonly string[]): Promise<void> {
+    const contents = await this.#contentsOf(names.slice(0, -1))
+    contents.add(names.at(-1)!, { type: 'file', cid: null })
+  }
+
   async #contentsOf(names: readonly string[]): Promise<Contents> {
     const path = names.join('/')
     const contents =
