@@ -5,7 +5,7 @@ import { sameBytes } from '../../base/bytes.ts'
 import type { Edit } from '../types.ts'
 import { isSameContent, isSameDot, keyOfDot } from './entries.ts'
 import type { Tag } from './tags.ts'
-import type { Dot, Entry, Row, StoredItem } from './types.ts'
+import type { Dot, Entry, Row, StoredItem, Version } from './types.ts'
 
 export interface WriterIdentity {
   writer: string

@@ -13,7 +13,11 @@ test('watching is retried only after a delay when the system refuses it', async 
     tries++
     throw new Error('too many folders')
   }
-  const watching = new WatchQueue({ files: { watch }, log: silentLog, clock }, '/photos', () => {})
+  const watching = new WatchQueue(
+    { files: { watch }, entryEvents: { note() {} }, log: silentLog, clock },
+    '/photos',
+    () => {},
+  )
   for (const expected of [1, 1, 2]) {
     watching.start()
     assert.deepEqual([tries, watching.isOn], [expected, false])

@@ -49,7 +49,7 @@ test('a stranger gets no block of a link, also after its end and a restart', asy
   await assert.rejects(componentsOf(owner).announcer.provide(secret), { code: 'NOT_PROVIDED' })
 
   // The gateway would fetch a stranger's node, and follow its link.
-  const pointer = await stranger.dag.put({ to: secret })
+  const pointer = await stranger.dag.put({ to: secret }, { pin: false })
   assert.deepEqual(await statusesOf(owner, [`${pointer.cid}/to`]), [404])
 
   await owner.links.remove(url)

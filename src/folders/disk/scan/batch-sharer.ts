@@ -71,15 +71,22 @@ export class BatchSharer {
   }
 
   /** Returns the differing paths that may be shared now, and adds holds to `changes`. */
-  async #sharableNow(differing: Read[], { read, renamed }: Batch, changes: IndexChange[]): Promise<readonly Read[]> {
+  async #sharableNow(
+    differing: Read[],
+    { read, renamed, recreated }: Batch,
+    changes: IndexChange[],
+  ): Promise<readonly Read[]> {
     const { rollbackDetector, deletions } = this.#deps
 
-    // Delayed deletions bypass the rollback detector, which already checked them when they were found.
-    const { delayed = [], found: newlyFound = [] } = Object.groupBy(differing, ({ inspected, item }) =>
-      !item && deletions.delayed.has(inspected.path) ? 'delayed' : 'found',
+    // Delayed deletions bypass the rollback detector, which already checked them when they were found. So do recreated
+    // directories, which replace no content.
+    const bypasses = ({ inspected: { path }, item }: Read): boolean =>
+      item ? item.type === 'folder' && recreated.has(path) : deletions.delayed.has(path)
+    const { bypassing = [], newlyFound = [] } = Object.groupBy(differing, (each) =>
+      bypasses(each) ? 'bypassing' : 'newlyFound',
     )
 
-    const edited = [...delayed, ...(await rollbackDetector.screen(read, newlyFound, changes))]
+    const edited = [...bypassing, ...(await rollbackDetector.screen(read, newlyFound, changes))]
     return await deletions.screen(edited, renamed, () => this.#hooks.areMoreMissing(read))
   }
 
