@@ -3,7 +3,6 @@
 // that the application asks for. Each is loaded when it is opened.
 
 import { hkdfSync } from 'node:crypto'
-import type { CID } from 'multiformats/cid'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -15,7 +14,7 @@ import type { Home } from '../../peer/home/home.ts'
 import { version } from '../../peer/home/version.ts'
 import { servingRuleOf } from '../../peer/node/network-wiring.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
-import type { Gateway } from '../gateway/server.ts'
+import type { Gateway, GatewayOptions } from '../gateway/server.ts'
 import { serveDevices } from '../http/devices/serve.ts'
 import type { Drain } from '../http/drain.ts'
 import { hasProxy } from '../http/hosts.ts'
@@ -131,11 +130,11 @@ async function openGateway(
   const { reading, routing, links, thumbnails } = peer
 
   try {
-    const options = {
+    const options: GatewayOptions = {
       ...hostPort(address),
       token,
       // These are read for each request: an open peer becomes private when it joins a cluster.
-      mayServe: (cid: CID) => servingRuleOf(peer.rpc.deps.needOnline().components)?.(cid) !== false,
+      mayServe: (cid) => servingRuleOf(peer.rpc.deps.needOnline().components)?.(cid) !== false,
       get network() {
         return peer.settings.network
       },
