@@ -399,13 +399,14 @@ export const folderOperations = {
   restore: restoreOperation,
   purge: operation({
     path: 'folder/purge',
-    summary: 'Permanently delete the earlier versions of a path on all machines',
+    summary: 'Permanently delete the earlier versions of a path on all machines, also under its earlier names',
     allows: 'write',
     positional: aFile,
     result: object({
       name: text(),
       file: text(),
       versions: count('number of versions deleted'),
+      earlierNames: optional(list(text(), 'the earlier paths under which versions were deleted')),
       snapshots: optional(list(text(), 'snapshots that still have earlier content of the path')),
       lockedSnapshots: optional(list(text(), 'those of `snapshots` that a lock prevents from being removed')),
       locked: optional(flag('the folder has locks: holders keep the locked content until the locks expire')),

@@ -5,11 +5,12 @@ import fc from 'fast-check'
 import { followRenames } from '../../src/folders/map/follow-renames.ts'
 import { historyOf } from '../../src/folders/map/history.ts'
 import { Nodes } from '../../src/folders/map/nodes.ts'
+import { rowsWithin } from '../../src/folders/map/paths.ts'
 import { putState } from '../../src/folders/map/put.ts'
 import { joinAndFollow } from '../../src/folders/map/stranded.ts'
 import { planMove } from '../../src/folders/state/move.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
-import { fileOf, Machine } from './machines.ts'
+import { fileOf, Machine, textOf } from './machines.ts'
 import { cidOf } from './map-histories.ts'
 
 const isWithin = (path, top) => `${path}/`.startsWith(`${top}/`)
@@ -233,4 +234,94 @@ test('a directory that existed through its contents alone is followed, and does 
   assert.deepEqual([await anna.restore('', 400), await anna.restore('2026', 150)], [0, 1])
   await anna.writeOut()
   assert.deepEqual(anna.tree, { '2026/': '', '2026/scan': 'good' })
+})
+
+/** The texts of all earlier versions below the directories `d`, `e` and `f`, sorted. */
+async function earlierTexts({ deps, state }) {
+  const texts = new Set()
+  for (const directory of ['d', 'e', 'f']) {
+    for (const { past } of (await rowsWithin(deps.nodes, state.top, directory)).values())
+      for (const { item } of past) if (item.type === 'file') texts.add(textOf(item))
+  }
+  return [...texts].sort()
+}
+
+/** Each step is `write PATH TEXT`, `rename FROM TO`, `remove PATH` or `purge PATH`. `stays` are the versions after them. */
+const purges = {
+  'a chain of renames': {
+    steps: 'write d/a 1; write d/a 2; rename d/a d/b; write d/b 3; rename d/b e/c; write e/c 4; purge e/c',
+    stays: [],
+  },
+  'a deleted file': { steps: 'write d/a 1; rename d/a d/b; remove d/b; purge d/b', stays: [] },
+  'a name that the file has returned to': {
+    steps: 'write d/a 1; rename d/a d/b; write d/b 2; rename d/b d/a; write d/a 3; rename d/a d/c; purge d/c',
+    stays: [],
+  },
+  'a file that was deleted and written again before its rename': {
+    steps: 'write d/a 1; remove d/a; write d/a 2; rename d/a d/b; purge d/b',
+    stays: [],
+  },
+  'a name that later files have had': {
+    steps: 'write d/a 1; rename d/a d/b; write d/a x; remove d/a; write d/a y; write d/a z; purge d/b',
+    stays: ['x', 'y'],
+  },
+  'a name from which an earlier file has moved': {
+    steps: 'write d/a x; write d/a y; rename d/a d/other; write d/a 1; rename d/a d/b; purge d/b',
+    stays: ['x', 'y'],
+  },
+  'a name that another file has had before': {
+    steps: 'write d/first x; rename d/first d/b; write d/b 1; rename d/b d/other; write d/b 2; purge d/b',
+    stays: ['x'],
+  },
+  'a file in a moved directory': {
+    steps: 'write d/a 1; write d/a 2; write d/other x; rename d e; purge e/a',
+    stays: ['x'],
+  },
+  'a file that was deleted before its directory moved': {
+    steps: 'write d/a 1; write d/other x; remove d/a; rename d e; write d/a y; write d/a z; purge e/a',
+    stays: ['x', 'y'],
+  },
+  'a directory': {
+    steps:
+      'write f/in 1; write d/s/gone 2; write d/out x; rename f/in d/in; rename d/out f/out; remove d/s/gone; rename d e; write d/in y; remove d/in; purge e',
+    stays: ['x', 'y'],
+  },
+}
+
+for (const [subject, { steps, stays }] of Object.entries(purges))
+  test(`a purge follows renames on all machines: ${subject}`, async () => {
+    const [anna, ben] = machinesOf(['anna', 'ben'])
+    for (const directory of ['d', 'f']) await anna.write(`${directory}/kept`, 'kept')
+    if (!steps.includes('rename d e')) await anna.write('e/kept', 'kept')
+
+    for (const [action, ...words] of steps.split('; ').map((step) => step.split(' '))) {
+      await ben.hear(anna)
+      await anna[action](...words)
+    }
+    await converge([anna, ben])
+
+    for (const machine of [anna, ben]) {
+      const texts = await earlierTexts(machine)
+      assert.deepEqual(
+        texts.filter((text) => text !== 'kept'),
+        stays,
+      )
+    }
+  })
+
+test("a purge of an editor's backup leaves the versions of the file", async () => {
+  const [anna] = machinesOf(['anna'])
+  for (const text of ['1', '2']) await anna.write('d/a', text)
+
+  const { item, tag } = anna.disk.get('d/a')
+  await anna.edit([
+    { path: 'd/a', before: tag, now: fileOf('3') },
+    { path: 'd/a~', now: item, from: { path: 'd/a', tag } },
+  ])
+  await anna.purge('d/a~')
+  assert.deepEqual(await earlierTexts(anna), ['1', '2'])
+
+  await anna.rename('d/a', 'd/b')
+  await anna.purge('d/b')
+  assert.deepEqual(await earlierTexts(anna), [])
 })

@@ -66,7 +66,7 @@ test('purged content is collected as soon as the disk has applied that state', (
     const { cid } = textBlock('the secret is 1234')
     await store.gc()
     assert.ok(store.has(cid))
-    assert.equal(await state.purge(['note']), 1)
+    assert.equal((await state.purge(['note'])).purged, 1)
     await writeOut()
     await store.gc()
     assert.equal(store.has(cid), false)

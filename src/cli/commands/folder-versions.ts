@@ -64,12 +64,15 @@ export const registerVersions: Register = (folder) => {
   define(folder, {
     name: 'purge',
     args: '<name> <file>',
-    summary: 'permanently delete the earlier versions of a path on all machines; the current version stays',
+    summary:
+      'permanently delete the earlier versions of a path on all machines, also under its earlier names; the current version stays',
     examples: ['rm ~/Documents/secret.txt; potluck folder purge Documents secret.txt'],
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const purged = await peer.folders.purge(name, file, { signal })
       await output.result(purged, `${purged.file}  ${counted(purged.versions, 'version')} purged`)
 
+      for (const path of purged.earlierNames ?? [])
+        output.say(`that includes its versions under the earlier name ${oneLine(path)}`)
       for (const label of purged.snapshots ?? []) {
         const problem = `the snapshot ${label} still has earlier content of this path`
         if (purged.lockedSnapshots?.includes(label)) output.say(`${problem}, and cannot be removed until its lock ends`)

@@ -9,7 +9,8 @@ import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'
 import { isWithin, pathOfVersion, versionsAt } from '../bucket/past.ts'
 import type { DirectoriesDeps, UpdateDeps } from './directories.ts'
-import { purge, purgeSome } from './entries.ts'
+import { earlierVersionsOf } from './earlier-versions.ts'
+import { keyOfDot, purge, purgeSome } from './entries.ts'
 import { joinStates } from './join.ts'
 import { formerPath } from './lineage.ts'
 import { changeRows } from './paths.ts'
@@ -104,15 +105,30 @@ async function restoreTree(
   return await changeBelow(deps, top, names, restoreAlone, mayHaveChanged)
 }
 
-/** Purges the versions at and below a path. Returns the new state and the number of purged versions. */
+export interface Purge {
+  /** The number of purged versions. */
+  purged: number
+  /** The earlier paths under which versions were purged. */
+  earlierPaths: string[]
+}
+
+/**
+ * Purges the versions at and below a path, and those that its files have left under earlier names. With `only`, it
+ * purges those at and below the path that pass that test.
+ */
 export async function purgeState(
   deps: DirectoriesDeps,
   state: State,
   names: Names,
   only?: (version: Version) => boolean,
-): Promise<{ state: State; purged: number }> {
+): Promise<Purge & { state: State }> {
   const updating = { ...deps, form: state.form }
   const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
+
+  // Follow the renames first, since the purge deletes their links.
+  const followsRenames = names.length > 0 && !only
+  const found = followsRenames ? await earlierVersionsOf(deps.nodes, state.top, names.join('/')) : []
+  const earlier = new Map([...found].filter(([path]) => !isWithin(names, path)))
 
   // Purge the versions of the files.
   let purged = 0
@@ -123,7 +139,14 @@ export async function purgeState(
     purged += going.length
     return only ? purgeSome(row, only, state.form) : purge(row, state.form)
   }
-  const top = await changeBelow(updating, state.top, names, forget, hasVersions)
+  const forgetEarlier = (path: string, row: Row): Row => {
+    const going = new Set(earlier.get(path)!.map(({ dot }) => keyOfDot(dot)))
+
+    purged += going.size
+    return purgeSome(row, ({ dot }) => going.has(keyOfDot(dot)), state.form)
+  }
+  const withoutOwn = await changeBelow(updating, state.top, names, forget, hasVersions)
+  const top = earlier.size > 0 ? await changeRows(updating, withoutOwn, earlier.keys(), forgetEarlier) : withoutOwn
 
   // Purge the versions that S3 has deleted from the bucket tree.
   let deletedFromBucket = 0
@@ -133,7 +156,8 @@ export async function purgeState(
 
     // The whole bucket tree is visited, so skip the versions of other paths.
     const path = pathOfVersion(last, names)
-    if (!isWithin(names, path)) return row
+    const isEarlier = path !== undefined && earlier.get(path)?.some(({ item }) => hasSameCid(item, last.item))
+    if (!isWithin(names, path) && !isEarlier) return row
     if (only && !only(last)) return row
 
     if (last.item.type === 'file' && last.item.sizeBytes > 0) deletedFromBucket++
@@ -143,7 +167,15 @@ export async function purgeState(
 
   const isSame = purged === 0 && bucket === state.bucket
   // Take the maximum, not the sum: most versions that S3 has deleted are versions of files too.
-  return { state: isSame ? state : withBucket({ ...state, top }, bucket), purged: Math.max(purged, deletedFromBucket) }
+  return {
+    state: isSame ? state : withBucket({ ...state, top }, bucket),
+    purged: Math.max(purged, deletedFromBucket),
+    earlierPaths: [...earlier.keys()].sort(),
+  }
+}
+
+function hasSameCid(a: Entry['item'], b: Entry['item']): boolean {
+  return a.type === 'file' && b.type === 'file' && a.cid.equals(b.cid)
 }
 
 /** Merges states into one, leaving out their bucket trees. */

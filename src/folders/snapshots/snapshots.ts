@@ -270,10 +270,10 @@ export class FolderSnapshots {
   }
 
   /**
-   * The names of the snapshots that have content at or below `path` which the folder no longer has there. Snapshots
-   * that cannot be read are included too.
+   * The names of the snapshots that have content at or below one of `paths` which the folder no longer has there.
+   * Snapshots that cannot be read are included too.
    */
-  async holding(path: readonly string[], options: Abortable): Promise<string[]> {
+  async holding(paths: readonly (readonly string[])[], options: Abortable): Promise<string[]> {
     const { nodes, state } = this.#folder.state
     const found: string[] = []
     const assumeContent = (): boolean => {
@@ -281,10 +281,13 @@ export class FolderSnapshots {
       return true
     }
 
+    const hasContent = async ({ top }: Pick<State, 'top'>): Promise<boolean> => {
+      for (const path of paths) if (await hasOtherContent(nodes, { before: top, now: state.top }, path)) return true
+      return false
+    }
+
     for (const { name } of await this.list()) {
-      const mayHaveContent = await this.open(name, options)
-        .then(({ top }) => hasOtherContent(nodes, { before: top, now: state.top }, path))
-        .catch(assumeContent)
+      const mayHaveContent = await this.open(name, options).then(hasContent).catch(assumeContent)
       if (mayHaveContent) found.push(name)
     }
     return found

@@ -26,7 +26,7 @@ import { emptyState, forgetVersions, joinStates } from '../map/join.ts'
 import { locateDeparted, locateDirectories, locateReplaced, traceDirectories } from '../map/moved-directories.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { type Put, type PutOptions, putTagged } from '../map/put.ts'
-import { purgeState, type RestoreOptions, restoreState } from '../map/restore.ts'
+import { type Purge, purgeState, type RestoreOptions, restoreState } from '../map/restore.ts'
 import { editAndFollow } from '../map/stranded.ts'
 import type { Directory, State, Version } from '../map/types.ts'
 import { ContentFetcher } from '../open/content-fetcher.ts'
@@ -367,13 +367,13 @@ export class SharedState implements FolderState {
     }))
   }
 
-  /** Removes the earlier versions at and below a path, and returns their number. */
-  purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
+  /** Removes the earlier versions at and below a path, as `purgeState` does. */
+  purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<Purge> {
     return this.#change(options, async (deps) => {
       const addedItems = options.only ? asIfLarge : 0
       const base = await this.#upgrades.upgradedIfLarge(deps, addedItems)
-      const { state, purged } = await purgeState(deps, base, names, options.only)
-      return { state, result: purged }
+      const { state, ...result } = await purgeState(deps, base, names, options.only)
+      return { state, result }
     })
   }
 

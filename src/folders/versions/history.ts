@@ -7,6 +7,7 @@ import { isReleasableMode, sources } from '../../content/pins/retention.ts'
 import { historyWithBucket } from '../bucket/past.ts'
 import { FoldersError } from '../errors.ts'
 import { isInForce, mayHaveLocks, stateLocksSince, untilText } from '../locks/state-locks.ts'
+import type { Purge } from '../map/restore.ts'
 import type { Evidence } from '../map/tampering.ts'
 import type { OpenFolder, OpenFolderDeps } from '../open/open-folder.ts'
 import type { FolderGuard } from '../registry/guard.ts'
@@ -30,8 +31,8 @@ export class FolderHistory {
     this.#folders = folders
   }
 
-  /** Removes all versions at and below a path; returns how many. Throws ROLE_REFUSED and FOLDER_PATH_UNKNOWN. */
-  async purge(name: string, names: readonly string[], signal: AbortSignal): Promise<number> {
+  /** Removes the versions at and below a path, and under its earlier names. Throws ROLE_REFUSED and FOLDER_PATH_UNKNOWN. */
+  async purge(name: string, names: readonly string[], signal: AbortSignal): Promise<Purge> {
     const { guard } = this.#folders
     guard.requireRight('purgeVersions')
     return await this.#folders.write(name, signal, async ({ state, options }) => {

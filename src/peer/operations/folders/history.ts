@@ -1,6 +1,7 @@
 // The operations on the history of a folder: listing and comparing versions, restoring them, and purging them.
 // src/folders decides what they change, and who may run them.
 
+import { posix } from 'node:path'
 import { option } from '../../../advice/option.ts'
 import type { FolderChange } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
@@ -9,6 +10,7 @@ import { timeOf } from '../../../core/units.ts'
 import { historyWithBucket } from '../../../folders/bucket/past.ts'
 import type { Change } from '../../../folders/map/changes.ts'
 import { changedSince } from '../../../folders/map/history.ts'
+import { withAncestors } from '../../../folders/map/moved-directories.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { changedSinceSnapshot } from '../../../folders/snapshots/compare.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -127,8 +129,9 @@ function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['pur
       await needFolders().requireUnambiguous(name, { signal })
       await commitPendingDeletions(clock, needFolders().get(name), signal)
 
-      const versions = await needFolders().history.purge(name, pathOf(file), signal)
-      const snapshots = await snapshotsAfterPurge(needFolders(), name, pathOf(file), signal)
+      const { purged, earlierPaths } = await needFolders().history.purge(name, pathOf(file), signal)
+      const earlierNames = outermost(earlierPaths)
+      const snapshots = await snapshotsAfterPurge(needFolders(), name, { names: pathOf(file), earlierNames }, signal)
 
       const folder = needFolders().get(name)
       const isLocked = folder?.replication.set.hasNotices
@@ -136,7 +139,8 @@ function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['pur
       return {
         name,
         file,
-        versions,
+        versions: purged,
+        ...(earlierNames.length > 0 && { earlierNames }),
         ...snapshots,
         ...(isLocked && { locked: true }),
         ...(hasObjectVersions && { objectVersions: true }),
@@ -144,11 +148,17 @@ function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['pur
     })
 }
 
-/** Returns the snapshots that still have earlier content of the path. */
+/** Leaves out the paths that are below another one. */
+function outermost(paths: readonly string[]): string[] {
+  const all = new Set(paths)
+  return paths.filter((path) => withAncestors([posix.dirname(path)]).isDisjointFrom(all))
+}
+
+/** Returns the snapshots that still have earlier content of the path, also under its earlier names. */
 async function snapshotsAfterPurge(
   folders: AllFolders,
   name: string,
-  names: readonly string[],
+  { names, earlierNames }: { names: readonly string[]; earlierNames: readonly string[] },
   signal: AbortSignal,
 ): Promise<{ snapshots?: string[]; lockedSnapshots?: string[] }> {
   const folder = folders.get(name)
@@ -156,7 +166,8 @@ async function snapshotsAfterPurge(
 
   return await folders.write(name, signal, async ({ kept }) => {
     await kept.reports.dismissWithin(names, { signal })
-    const snapshots = await kept.snapshots.holding(names, { signal })
+    const paths = [names, ...earlierNames.map((path) => path.split('/'))]
+    const snapshots = await kept.snapshots.holding(paths, { signal })
 
     const lockedSnapshots = (await kept.snapshots.list())
       .filter((entry) => snapshots.includes(entry.name) && kept.snapshots.isLocked(entry.snapshot))
