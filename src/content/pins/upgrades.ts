@@ -19,9 +19,9 @@ import { levelOf, levelPrefix, MemberLevels, type MemberLevelsDeps } from './mem
 import type { PinsDeps } from './ports.ts'
 
 /** The level that each feature needs. A level includes all lower ones. */
-const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5, series: 6 }
+const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5, series: 6, accessRules: 7 }
 /** The level of this version of potluck. */
-export const poolLevel = levels.series
+export const poolLevel = levels.accessRules
 
 type UpgradesDeps = MemberLevelsDeps & Pick<PinsDeps, 'rights'>
 
@@ -149,6 +149,12 @@ export class Upgrades extends WakeableWorker {
   knownWithoutForm4(): PeerId[] {
     const unsure = new Set([...this.#possiblyUpgraded(), ...this.#known.below(levels.form3)].map(({ peer }) => peer))
     return this.#mayLackForm4().filter((peer) => !unsure.has(peer))
+  }
+
+  /** Members that are known to run a version before 0.8.0, or did when they were last online. */
+  knownWithoutAccessRules(): PeerId[] {
+    const pending = this.#known.below(levels.accessRules).map(({ peer }) => peer)
+    return pending.filter((peer) => this.#known.cached(peer) > 0 || this.isOutdated(peer))
   }
 
   /** Members not known to support form 4. Storage machines are left out, because they never read a folder's map. */

@@ -3,6 +3,7 @@
 import type { PeerConnection } from '../../api/cluster.ts'
 import type { Status } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
+import type { Trouble } from '../../core/member.ts'
 import { sentenceOfTrouble } from '../../network/members/problems.ts'
 import type { Monitor } from '../health/problems/monitor.ts'
 import { infoOf } from '../health/problems/problem.ts'
@@ -65,7 +66,7 @@ async function onlineStatus(
 
   const safetyFacts = await monitor.safety(online, options)
   const problems = await monitor.list(options)
-  const notices = monitor.notices().map(sentenceOfTrouble)
+  const notices = [...monitor.notices(), ...olderMemberNotices(online)].map(sentenceOfTrouble)
 
   const { verdictFields, troubles } = verdictOf(online, safetyFacts, problems)
 
@@ -109,6 +110,19 @@ async function onlineStatus(
     workers: workerStatuses(online),
     uptimeSeconds: Math.round(uptimeMs / 1000),
   }
+}
+
+function olderMemberNotices({ components, machines }: Online): Trouble[] {
+  const older = components.pins.pool.upgrades.knownWithoutAccessRules()
+  if (older.length === 0) return []
+
+  const names = older.map((peer) => machines.names.get(peer) ?? peer).join(', ')
+  return [
+    {
+      what: `potluck on ${names} is 0.7.0 or older, and does not enforce the rules of 0.8.0 for invites, keys, links, and ignored or hidden files`,
+      mend: 'upgrade it there',
+    },
+  ]
 }
 
 function networkOf({ host }: Online, connected: readonly { relayed: boolean }[]) {
