@@ -1,5 +1,7 @@
 // Asks a yes-or-no question on a terminal. Without a terminal nothing is asked, and the caller decides what to do.
 import { createInterface } from 'node:readline/promises'
+import { codeOf } from '../base/errors.ts'
+import { askLine } from './ask.ts'
 
 export const hasTerminal = (): boolean => process.stdin.isTTY && process.stderr.isTTY && !process.stdin.readableEnded
 
@@ -23,5 +25,18 @@ export async function agrees(
     return answer === '' ? byDefault : /^y/i.test(answer)
   } finally {
     lines.close()
+  }
+}
+
+/** Like `agrees`, but asks on the controlling terminal if the command has read its input from stdin. */
+export async function agreesDespiteInput(question: string, signal: AbortSignal): Promise<boolean | undefined> {
+  if (!process.stdin.readableEnded) return await agrees(question, signal)
+
+  try {
+    return /^y/i.test((await askLine(`${question} [y/N] `, signal, { isStdinTaken: true })).trim())
+  } catch (error) {
+    // The process has no controlling terminal.
+    if (codeOf(error) === 'REQUEST_INVALID') return undefined
+    throw error
   }
 }

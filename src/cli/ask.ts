@@ -15,7 +15,8 @@ interface Asking {
 
 export function askLine(question: string, signal: AbortSignal, asking: Asking = {}): Promise<string> {
   const { isSecret = false, isStdinTaken = false } = asking
-  const input = isStdinTaken && !process.stdin.isTTY ? openTerminal(question) : process.stdin
+  const canUseStdin = process.stdin.isTTY && !process.stdin.readableEnded
+  const input = isStdinTaken && !canUseStdin ? openTerminal(question) : process.stdin
 
   const isHidden = isSecret && input.isTTY === true
   if (isHidden || !isSecret) process.stderr.write(question)

@@ -1,12 +1,13 @@
-// `potluck join`: joins a cluster, and reports which of this machine's data its members can then read. It works with or
-// without a running peer.
+// `potluck join`: joins a cluster. On a terminal it first asks whether the members may read this machine's data. It
+// works with or without a running peer.
 
 import * as commands from '../../advice/commands.ts'
 import type { Joined, Visible } from '../../api/cluster.ts'
 import { counted, givenSize } from '../../core/units.ts'
 import { adviceOn, suggestPresence } from '../../peer/health/presence/advice.ts'
 import { hasBattery } from '../../peer/health/presence/battery.ts'
-import { agrees } from '../agree.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { agrees, agreesDespiteInput } from '../agree.ts'
 import { define, type OnPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
@@ -16,7 +17,10 @@ export const registerJoin: Register = (parent) =>
     name: 'join',
     args: '<line...>',
     summary: 'join a cluster with an invite; works with or without a running peer',
-    flags: [['--dry-run', 'do not join; show which data on this machine the members of another cluster could read']],
+    flags: [
+      ['--dry-run', 'do not join; show which data on this machine the members of another cluster could read'],
+      ['--yes', "do not ask before the members get this machine's data"],
+    ],
     examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
     async action(context, words, flags) {
       const { output, signal } = context
@@ -31,6 +35,7 @@ export const registerJoin: Register = (parent) =>
       }
 
       await using peer = await context.anyPeer('join')
+      if (!isHub && !flags.yes) await agreeToShare({ peer, output, signal }, line)
       if (hasRendezvous) await agreeToRendezvous({ peer, output, signal }, line)
       const joined = await peer.join(line, { signal })
 
@@ -41,6 +46,26 @@ export const registerJoin: Register = (parent) =>
       if (!isHub) await sayJoined({ peer, output, signal }, joined, joined.zone && context.customHome)
     },
   })
+
+/**
+ * On a terminal, lists the data that the members of another cluster would get, and asks. Throws CONFIRMATION_NEEDED if
+ * the user declines.
+ */
+export async function agreeToShare({ peer, output, signal }: OnPeer, line: string): Promise<void> {
+  if (!process.stderr.isTTY) return
+
+  const { origin = 'other', ...visible } = await peer.joinPreview({ line, signal })
+  const lines = visibleLines(visible)
+  if (origin !== 'other' || lines.length === 0) return
+
+  const question = `If you join, ${lines.join('\n')}\nJoin, and share all of that?`
+  if ((await agreesDespiteInput(question, signal)) !== false) return
+
+  output.say(
+    `to keep this machine's data to yourself, join with another home directory: '${commands.inHome('DIR', commands.join('INVITE'))}'`,
+  )
+  throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; this machine has not joined')
+}
 
 /** If the invite would turn the rendezvous on, says what that discloses, and lets a user at a terminal decline. */
 export async function agreeToRendezvous({ peer, output, signal }: OnPeer, line: string): Promise<void> {

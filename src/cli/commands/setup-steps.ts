@@ -24,7 +24,7 @@ import type { Context } from '../context.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
 import { folderQuestions, offerGranted } from './folder-questions.ts'
-import { agreeToRendezvous, sayJoined } from './join.ts'
+import { agreeToRendezvous, agreeToShare, sayJoined } from './join.ts'
 import { askForAnswers } from './setup-questions.ts'
 import { installService, sayPorts, startService } from './start-at-boot.ts'
 import { showStatus } from './status.ts'
@@ -101,7 +101,10 @@ async function apply(context: Context, answers: SetupOptions, { second = false }
     return await apply(context, answers, { second: true })
   }
 
-  if (answers.invite !== undefined) await agreeToRendezvous({ peer, output, signal }, answers.invite)
+  if (answers.invite !== undefined) {
+    await agreeToShare({ peer, output, signal }, answers.invite)
+    await agreeToRendezvous({ peer, output, signal }, answers.invite)
+  }
   const questions = hasTerminal() ? folderQuestions({ peer, output, signal }) : undefined
   const applied = await applyAnswers(peer, answers, systemClock, questions)
 

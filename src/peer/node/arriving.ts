@@ -47,7 +47,7 @@ export function requireNoIpnsKeys(store: Tables): void {
   throw new NodeError('REQUEST_INVALID', `this machine has IPNS keys, which cannot move to another cluster: ${advice}`)
 }
 
-export function visibleAfterJoin(store: Tables): Visible {
+export function visibleAfterJoin(store: Pick<Store, 'table' | 'pins'>): Visible {
   const records = store.table(clusterTables.records)
   const countOf = (prefix: string): number =>
     localRecords(records, prefix).filter(({ siblings }) => siblings.some(({ value }) => value)).length
@@ -56,7 +56,8 @@ export function visibleAfterJoin(store: Tables): Visible {
 
   return {
     folders: [...new Set(folders)].sort(),
-    pins: countOf('pin/'),
+    // A pin that was made without a running peer has no record yet.
+    pins: Math.max(countOf('pin/'), store.pins.count),
     names: countOf('name/'),
     keys: countOf('key/'),
   }

@@ -208,7 +208,7 @@ test('a storage machine needs no folder', { skip: noBrowser }, async () => {
   await check('folders')
 })
 
-test('before a join, the page says what the cluster will see', { skip: noBrowser }, async () => {
+test('before a join, the page says what the cluster will get, and asks', { skip: noBrowser }, async () => {
   await using machines = new Cluster()
   const attic = await machines.start('attic')
   await using viewer = await Viewer.open()
@@ -218,8 +218,10 @@ test('before a join, the page says what the cluster will see', { skip: noBrowser
   await page.evaluate(() => location.assign('#/machines'))
   await press('Join a cluster')
   await sees(/read and change Documents/)
-  await check('along')
   await page.getByLabel('Invite').fill((await attic.peer.invite()).line)
+  await check('along')
+  assert.equal(await page.getByRole('button', { name: /^Join$/ }).isDisabled(), true)
+  await page.getByLabel('Share all of that').check()
   await press(/^Join$/)
   await sees(/yours is now Documents-/)
 })

@@ -1,11 +1,11 @@
 // The form that joins a cluster, in the first-run guide and in the Machines view. Before joining, it lists the content
-// of this machine that the members will be able to read.
+// of this machine that the members will be able to read, and waits for the user's consent.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { EndsAtLogout } from '../parts/autostart.js'
-import { Field, Form } from '../parts/fields.js'
+import { Field, Form, Option } from '../parts/fields.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { counted } from '../words.js'
@@ -23,6 +23,7 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   const { value: visible } = useAnswer('join/preview', {})
   /** @type {ReturnType<typeof useAnswer<import('../../../api/cluster.ts').JoinPreview>>} */
   const { value: preview, isLoading } = useAnswer('join/preview', line.length > previewLengthMin ? { line } : {})
+  const [isAgreed, setAgreed] = useState(false)
   const [secondHome, setSecondHome] = useState(
     /** @type {import('../../../api/setup.ts').SetupResult | undefined} */ (undefined),
   )
@@ -32,6 +33,10 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   // directory.
   const isForFriend = isInUse && preview?.storage && preview.origin === 'other'
   const join = () => (isForFriend ? keepFriendsCopies() : joinCluster())
+
+  const isOwnCluster = preview?.origin === 'own' || preview?.origin === 'outdated'
+  const things = visible && !isForFriend && !isOwnCluster ? thingsIn(visible) : []
+  const mayJoin = visible !== undefined && !isLoading && (things.length === 0 || isAgreed)
 
   const keepFriendsCopies = async () => {
     const result = await ask('setup/apply', { invite: line })
@@ -60,9 +65,10 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
         onChange=${setLine}
       />
       ${isForFriend && html`<p class="banner">This invite is for keeping a friend's encrypted copies, up to 100 GB. They get a second home directory with its own service, and your own cluster stays as it is.</p>`}
-      ${visible && !isForFriend && html`<${BroughtAlong} ...${visible} />`}
+      ${things.length > 0 && html`<${BroughtAlong} things=${things} hasFolders=${Boolean(visible?.folders.length)} />`}
+      ${things.length > 0 && html`<${Option} label="Share all of that with the cluster" checked=${isAgreed} onChange=${setAgreed} />`}
       ${preview?.disclosure && html`<p class="banner care">Joining turns on the rendezvous, which connects houses without an open port: ${preview.disclosure}.</p>`}
-      <${Act} class="main" disabled=${line.trim() === '' || isLoading} run=${join}>Join<//>
+      <${Act} class="main" disabled=${line.trim() === '' || !mayJoin} run=${join}>Join<//>
       ${children}
     <//>`
 }
@@ -73,13 +79,16 @@ const SecondHome = ({ home, service }) => html`
   ${!service && html`<p class="banner care">No service was installed. Your friend's copies are updated and available only while <code>potluck start</code> runs with that <code>--home</code>.</p>`}
   ${service?.starts === 'session' && html`<${EndsAtLogout} />`}`
 
-/** @param {import('../../../api/cluster.ts').Visible} props */
-function BroughtAlong({ folders, pins, names, keys }) {
+/** @param {import('../../../api/cluster.ts').Visible} visible */
+function thingsIn({ folders, pins, names, keys }) {
   const counts = Object.entries({ pin: pins, name: names, 'access key': keys }).filter(([, number]) => number > 0)
-  const things = [...folders, ...counts.map(([what, number]) => counted(number, what))]
-  if (things.length === 0) return null
+  return [...folders, ...counts.map(([what, number]) => counted(number, what))]
+}
+
+/** @param {{ things: string[], hasFolders: boolean }} props */
+function BroughtAlong({ things, hasFolders }) {
   return html`<p class="banner care">
     Every member of that cluster will be able to read and change <bdi>${things.join(', ')}</bdi>, with earlier versions.
-    ${folders.length > 0 && ' If the cluster has a folder with the same name, yours is renamed.'}
+    ${hasFolders && ' If the cluster has a folder with the same name, yours is renamed.'}
   </p>`
 }
