@@ -81,6 +81,7 @@ const addResult = object({
   misnamed: count('files and directories left out because their names are not UTF-8'),
   ignored: optional(paths('left out because a shared folder or a .potluckignore ignores them; absent if none')),
   privateFolders: optional(paths('the private folders below the path, which are left out; absent if none')),
+  public: optional(flag('this peer is in the open network, where everybody can read the content')),
   ...copiesReport,
 })
 export type Added = TypeOf<typeof addResult>

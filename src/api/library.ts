@@ -28,7 +28,7 @@ const discover = optional(flag())
 export const libraryOperations = {
   ...operations,
   // In the library, the value of a setting may also be a number, a boolean or an array.
-  config: method('one', { key: optional(text()), value: optional(kind('value')) }),
+  config: method('one', { key: optional(text()), value: optional(kind('value')) }, operations.config.options),
   addAll: method('one', { entries: kind('entries') }, addAllOptions),
   dag: {
     put: method('one', { value: kind('value') }, dagOperations.put.options),

@@ -122,7 +122,9 @@ export const peerStatus = object({
   membership: optional(text("description of this peer's membership")),
   problems: optional(list(problem, 'everything that needs attention, the most urgent first')),
   troubles: optional(list(text(), 'the problems as sentences with suggested fixes, except one that `safety` states')),
-  notices: optional(list(text(), 'recovery kits that were made, confirmed or revoked in the last week')),
+  notices: optional(
+    list(text(), 'what is no problem, such as recent changes to recovery kits, or members on an older release'),
+  ),
   voting: optional(
     object(
       {
@@ -229,6 +231,9 @@ export const peerOperations = {
     summary: 'Read settings or change one; a change applies immediately if possible, otherwise at the next start',
     allows: 'manage',
     positional: positional<[key?: string, value?: string]>({ key: optional(text()), value: optional(text()) }),
+    options: {
+      yes: optional(flag('for `network` `open`: confirm that content which was stored in private becomes public')),
+    },
     result: record(setting),
   }),
   stop: operation({

@@ -35,9 +35,11 @@ describe(`upgrading homes of ${commit}`, { skip: (await lacksRelease(commit)) ??
   test('an IPNS key keeps its secret and its value, and goes on publishing', ipnsKey)
   test('a name keeps its content until it changes', namedContent)
   test('an open peer keeps its labels and names', openPeer)
+  test('private pins need a confirmation, also if that release has saved the open network', savedOpen)
   test('links stay with their items', markedLinks)
   test('that release refuses a home once this one has run in it', refusal)
   test('labels resolve in a mixed cluster with more members than copies', mixedLabels)
+  test('status names a member of that release until it is upgraded', olderMemberNotice)
   test('a follower works with an owner of that release', () => mixedFollow('old', openOld, openPresent))
   test('an owner works with a follower of that release', () => mixedFollow('new', openPresent, openOld))
 })
@@ -97,6 +99,15 @@ async function openPeer() {
   for (const ref of ['greeting', 'home']) assert.equal(await text(peer.cat(ref)), 'welcome')
 }
 
+async function savedOpen() {
+  await using earlier = await openOld('switching')
+  await earlier.add(Buffer.from('salary'))
+  await earlier.config('network', 'open')
+  await earlier.close()
+
+  await assert.rejects(openPresent('switching'), { code: 'CONFIRMATION_NEEDED' })
+}
+
 async function markedLinks() {
   const settings = { gateway: '127.0.0.1:0' }
   const names = ['kept', 'renamed-before', 'renamed-after', 'deleted']
@@ -149,6 +160,20 @@ async function mixedLabels() {
     for (const label of labels) assert.equal(await text(peer.cat(label)), label)
     await assert.rejects(peer.stat('no/such'), { code: 'REF_NOT_FOUND' })
   }
+}
+
+async function olderMemberNotice() {
+  await using older = await openOld('nas', { name: 'nas' })
+  await using newer = await openPresent('laptop')
+  await newer.join((await older.invite()).line)
+  const notices = async () => String((await newer.status()).notices)
+
+  await eventually('it is named', async () => assert.match(await notices(), /nas is 0\.7\.0 .*does not enforce/))
+  await older.close()
+  assert.match(await notices(), /does not enforce/)
+
+  await using _upgraded = await openPresent('nas', { name: 'nas' })
+  await eventually('the note is gone', async () => assert.doesNotMatch(await notices(), /does not enforce/))
 }
 
 async function mixedFollow(name: string, openOwner: typeof openOld, openGuest: typeof openOld) {

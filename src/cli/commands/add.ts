@@ -83,6 +83,7 @@ const addPaths: Action = async (context, paths, given) => {
   const showsCopies = pinOptions.wait !== undefined || Boolean(flags.offload)
 
   let misnamedCount = 0
+  let hasSaidPublic = false
   // `follows` is true as long as every earlier path was added.
   for await (const { path, added, follows } of addEach(paths, add, { signal, onProgress: output.progress })) {
     const previousValue = name === undefined ? null : await valueIfKnown(peer, name, signal)
@@ -94,6 +95,9 @@ const addPaths: Action = async (context, paths, given) => {
     const pipedValue = follows ? added.cid : undefined
     const document = name === undefined ? { ...added, path } : { ...added, path, name }
     await output.result(document, addedLine(added, { path, name, showsCopies }), pipedValue)
+
+    if (added.public && !hasSaidPublic) output.say('this peer is in the open network: the added content is public')
+    hasSaidPublic ||= added.public === true
 
     if (added.note) output.say(added.note)
     if (previousValue !== null && previousValue !== added.cid && isCid(previousValue))

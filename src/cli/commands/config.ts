@@ -8,6 +8,7 @@ import { silentLog } from '../../base/log.ts'
 import { type ConfigKey, configKeys, showSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { askZoneWarning } from '../../peer/home/zone-warnings.ts'
+import { confirmingOpen } from '../confirm-open.ts'
 import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 
@@ -16,6 +17,7 @@ export const registerConfig: Register = (parent) =>
     name: 'config',
     args: '[key] [value]',
     summary: 'list the settings, explain one or change one; reports when a restart is needed',
+    flags: [['--yes', "for 'network open': confirm that content which was stored in private becomes public"]],
     examples: [
       'potluck config',
       'potluck config listen',
@@ -26,11 +28,11 @@ export const registerConfig: Register = (parent) =>
   })
 
 /** Shows all settings, or the one named `key`. With a value, changes that setting first. */
-async function showOrChange(context: Context, [key, value]: string[]): Promise<void> {
+async function showOrChange(context: Context, [key, value]: string[], flags: Record<string, unknown>): Promise<void> {
   const { output } = context
   await using peer = await peerFor(context, key, value)
 
-  const settings = await peer.config(key, value)
+  const settings = await confirmingOpen(context, flags, (yes) => peer.config(key, value, yes ? { yes } : {}))
   const lines = Object.entries(settings).map(([name, current]) => settingText(name as ConfigKey, current))
   await output.result(settings, lines.join('\n'))
 

@@ -20,6 +20,7 @@ import { exitCodes, NodeError } from '../../peer/home/errors.ts'
 import { isTaken } from '../../peer/home/lock.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { openRunningPage, showPage } from '../browser.ts'
+import { confirmingOpen } from '../confirm-open.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { returnFreeMemory } from '../free-memory.ts'
@@ -51,6 +52,7 @@ export const registerStart: Register = (parent) =>
         'make a new home directory a member of the cluster with this secret; needs cluster.expect',
       ],
       ['--network <kind>', 'private (default: only machines with the secret connect) or open (public IPFS)'],
+      ['--yes', 'in the open network: confirm that content which was stored in private becomes public'],
       ['--name <name>', 'name of this machine (default: the host name)'],
       ['--zone <name>', 'location of this machine; copies are spread across zones'],
       ['--capacity <size>', 'storage offered to the cluster, such as 500GB; 0 stores nothing for others'],
@@ -88,7 +90,13 @@ export const registerStart: Register = (parent) =>
       await context.requireOwner()
 
       if (opensPage && (await isTaken(context.home))) await openRunningPage(context)
-      else await start(context, settings, { form, opensPage, secretFile: flags.secretFile as string | undefined })
+      else
+        await start(context, settings, {
+          form,
+          opensPage,
+          secretFile: flags.secretFile as string | undefined,
+          yes: flags.yes === true,
+        })
     },
   })
 
@@ -154,10 +162,17 @@ function linesTo(output: Output, form: LogForm): Log {
   })
 }
 
+interface StartOptions {
+  form: LogForm
+  opensPage: boolean
+  secretFile: string | undefined
+  yes: boolean
+}
+
 async function start(
   context: Context,
   flags: Partial<Config>,
-  { form, opensPage, secretFile }: { form: LogForm; opensPage: boolean; secretFile: string | undefined },
+  { form, opensPage, secretFile, yes }: StartOptions,
 ): Promise<void> {
   const { home, output } = context
   const fromEnvironment = settingsOfEnvironment(flags, output)
@@ -173,7 +188,7 @@ async function start(
   const isNew = await home.isMissing()
   const wasStarted = hasKeys(home)
 
-  await using peer = await openPeer({
+  const opening = {
     home,
     online: true,
     doing: 'start',
@@ -183,7 +198,8 @@ async function start(
     log,
     signal,
     hasDesktop: true,
-  })
+  }
+  await using peer = await confirmingOpen(context, { yes }, (yes) => openPeer({ ...opening, yes }))
   if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings, secretFile))
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
 
@@ -216,14 +232,18 @@ async function start(
   scope.defer(returnFreeMemory(systemClock))
 
   await output.result(ready, readyText)
-  if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
-    output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
+  if (peer.settings.network === 'open') sayOpenNetwork(output, peer.settings)
   if (opensPage) await showPage(output, peer.page.link())
 
   scope.defer(followNames(output, peer))
   // All modules are loaded now, so the compiled code can be cached.
   loaded()
   await runUntilStopped({ output, signal }, deps)
+}
+
+function sayOpenNetwork(output: Output, { bootstrap }: Config): void {
+  output.say('this peer is in the open network: all its content is public')
+  if (bootstrap.length === 0) output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
 }
 
 /** Who the peer is, and where it listens. */

@@ -18,6 +18,8 @@ export interface Counts {
   uncollectedBytes: number
   /** The part of `uncollectedBytes` that was only cached for reading (cache.ts). */
   cachedBytes: number
+  /** The running total of new blocks and recorded locations. It never falls, so it shows whether any was added. */
+  additions: number
 }
 
 export interface Totals {
@@ -41,6 +43,7 @@ const countNames = [
   'lostBytes',
   'uncollectedBytes',
   'cachedBytes',
+  'additions',
 ] as const
 const diskPrefix = 'disk:'
 

@@ -337,6 +337,7 @@ export class Catalog implements AsyncDisposable {
    */
   set(key: Uint8Array, entry: Entry, { old } = { old: this.listed(key) }): void {
     if (old) this.#count(old, -1)
+    else this.counts.additions++
     this.#count(entry, 1)
     this.counts.uncollectedBytes += ownBytesOf(entry) - (old ? ownBytesOf(old) : 0)
 

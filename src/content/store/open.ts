@@ -287,6 +287,16 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#catalog.isRecovered
   }
 
+  /** Rises whenever a block becomes readable, in the store or in a user's file. */
+  get additions(): number {
+    return this.#catalog.counts.additions
+  }
+
+  /** True if there is no pin, and no block in the store or in a user's file. */
+  get isEmpty(): boolean {
+    return this.#catalog.counts.blocks === 0 && !this.#catalog.locations.mayHaveAny && this.pins.count === 0
+  }
+
   get lostBytes(): number {
     return this.#catalog.counts.lostBytes
   }

@@ -116,6 +116,7 @@ export class StoreReferences implements References {
     const isFileRowCurrent = old?.mtimeMs === mtimeMs && old.missingSinceMs === notMissing
     if (!isFileRowCurrent) this.#locations.putFile(fileId, { path, mtimeMs, missingSinceMs: notMissing })
 
+    if (!this.#locations.next(key)) this.#catalog.counts.additions++
     this.#locations.put({ key, fileId, offset, length, mtimeMs, uses: use })
     this.#missingUntilMs.delete(textOf(fileId))
 

@@ -14,7 +14,7 @@ import { wrongArgument } from './errors.ts'
 import type { Options } from './options.ts'
 
 /** The options that are not settings. */
-const ownOptions = new Set(['home', 'temporary', 'log', 'signal'])
+const ownOptions = new Set(['home', 'temporary', 'log', 'signal', 'yes'])
 
 const isGiven = (option: unknown): boolean => option !== undefined && option !== null
 
@@ -35,6 +35,12 @@ export async function homeFrom({ home, temporary }: Options, scope: Scope): Prom
   scope.defer(() => rm(path, { recursive: true, force: true, maxRetries: 5 }))
 
   return new Home(path)
+}
+
+/** Throws REQUEST_INVALID, so that a text such as 'false' confirms nothing. */
+export function yesFrom({ yes }: Options): boolean {
+  if (isGiven(yes) && typeof yes !== 'boolean') throw wrongArgument('yes', 'a boolean', yes)
+  return yes === true
 }
 
 /** Extracts and validates the settings in `options`, including inherited ones and getters. Throws CONFIG_INVALID. */

@@ -14,7 +14,7 @@ import { openProtocol, openProtocols } from '../servers/protocols.ts'
 import { openHubIndex, openServers, type ServersDeps } from '../servers/servers.ts'
 import { Calls, forLibrary, onAbort, signalFrom } from './calls.ts'
 import { wrongArgument } from './errors.ts'
-import { homeFrom, logFrom, settingsFrom } from './open-options.ts'
+import { homeFrom, logFrom, settingsFrom, yesFrom } from './open-options.ts'
 import type { Options } from './options.ts'
 import { publicPeer } from './peer.ts'
 import type { Listener, Peer } from './types.ts'
@@ -42,6 +42,7 @@ async function openWith(options: Options): Promise<Peer> {
   const log = logFrom(options.log)
   const givenSettings = settingsFrom(options, log)
   const callerSignal = signalFrom(options.signal)
+  const yes = yesFrom(options)
 
   // The caller's signal applies only while the peer opens.
   const controller = new AbortController()
@@ -58,7 +59,9 @@ async function openWith(options: Options): Promise<Peer> {
   // A program that embeds a peer gets desktop notifications only if it passes `alerts.desktop`.
   const hasDesktop = flags['alerts.desktop'] === true
 
-  const local = resources.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
+  const local = resources.use(
+    await openPeer({ home, online: true, doing: 'start', flags, yes, hasDesktop, log, signal }),
+  )
   const drain = new Drain(systemClock)
   await openListeners({ peer: local, home, log, scope: resources, drain }, givenSettings)
   signal.throwIfAborted()

@@ -207,6 +207,8 @@ export interface CreatePeerOptions extends Partial<Config> {
   home?: string
   /** For tests: a new home directory that is deleted at close, a free loopback port, and no mDNS or UPnP. */
   temporary?: boolean
+  /** With `network: 'open'`: confirms that the content which was stored in private becomes public. */
+  yes?: boolean
   /** Gets a line for each event. Default: none. */
   log?: Partial<Log>
   /** Cancels the opening. */

@@ -22,7 +22,7 @@ import { zoneWarning } from '../home/zone-warnings.ts'
 import { HubList, isAddressOf } from './hub-list.ts'
 import { idSuffixMin } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
-import { requireMayBeOpen } from './open-network.ts'
+import { requireMayBeOpen, withdrawConsent } from './open-network.ts'
 
 /** The settings whose values are network addresses. */
 const addressSettings = /^(public\.)?(listen|announce|bootstrap)$/
@@ -63,7 +63,8 @@ export class LiveSettings {
     return { ...shown, capacity: settings.capacity ?? this.#capacityOfDisks() }
   }
 
-  async set(key: ConfigKey, value: string): Promise<Partial<Config>> {
+  /** `yes` confirms that the open network makes private content public. */
+  async set(key: ConfigKey, value: string, { yes = false } = {}): Promise<Partial<Config>> {
     const parsed = parseSetting(key, value)
 
     // Validate addresses now: an invalid one would make the next start fail.
@@ -71,8 +72,9 @@ export class LiveSettings {
     if (key === 'zone' && !this.#online()) await this.#warnOfStoredZones(parsed as string)
     if (key === 'network' && parsed === 'open') {
       await this.#online()?.components.members.saved()
-      await requireMayBeOpen(this.#deps)
+      await requireMayBeOpen(this.#deps, { yes })
     }
+    if (key === 'network' && parsed === 'private') await withdrawConsent(this.#deps)
 
     if (key === 'bootstrap') return await this.#setBootstrap(parsed as string[], this.#deps.fromEnvironment?.bootstrap)
 

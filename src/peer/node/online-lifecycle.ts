@@ -311,10 +311,10 @@ export class OnlineLifecycle implements AsyncDisposable {
   }
 
   /** Shows all settings or one of them, or changes one if `value` is given. */
-  configure(key?: string, value?: string): Promise<Partial<Config>> {
+  configure(key?: string, value?: string, { yes = false } = {}): Promise<Partial<Config>> {
     if (value === undefined) return this.#settings.show(key)
 
-    return this.#inTurn({}, () => this.#settings.set(key as ConfigKey, value))
+    return this.#inTurn({}, () => this.#settings.set(key as ConfigKey, value, { yes }))
   }
 
   /** Stops dialing a non-member hub, given by its address, peer ID or ID suffix. Undefined if there is no such hub. */

@@ -1,6 +1,7 @@
 // Keeps a cluster's content out of the open network, where a peer serves its whole store to everybody. A home directory
 // with such content may not switch to that network. One that potluck 0.5.0 or earlier has switched stays there, and
-// serves only its public pins. The checks read the store directly, so that they work without a running peer.
+// serves only its public pins. Any other private content needs a confirmation (open-consent.ts). The checks read the
+// store directly, so that they work without a running peer.
 
 import * as commands from '../../advice/commands.ts'
 import { type CountingLog, logged } from '../../base/failures.ts'
@@ -23,12 +24,13 @@ import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import { withReserve } from '../home/reserve.ts'
 import { clusterTables, vaultPrefix } from '../home/tables.ts'
+import { type ConsentStore, OpenConsent } from './open-consent.ts'
 
 type Stored = Pick<Store, 'table' | 'pins'>
 
 interface NetworkDeps {
   home: Home
-  store: Stored
+  store: ConsentStore
   log: CountingLog
 }
 
@@ -44,8 +46,36 @@ export const withheldContent: Trouble = {
   mend: advice,
 }
 
-/** Throws CONFIG_INVALID if this home directory may not run in the open network. Changes nothing. */
-export async function requireMayBeOpen(deps: NetworkDeps): Promise<void> {
+/**
+ * Throws CONFIG_INVALID if this home directory may not run in the open network, and CONFIRMATION_NEEDED if that would
+ * make private content public. `yes` gives and stores that confirmation.
+ */
+export async function requireMayBeOpen(deps: NetworkDeps, { yes = false } = {}): Promise<void> {
+  await requireNoClusterContent(deps)
+
+  const consent = await consentOf(deps)
+  if (yes) await consent.give()
+  else consent.require()
+}
+
+/** Call it before anything is added under this setting, also without going online. */
+export async function followNetwork(deps: NetworkDeps, network: Config['network']): Promise<void> {
+  const consent = await consentOf(deps)
+
+  // A home directory must open on a full disk, which takes no new content either.
+  await withReserve(deps.home, () => consent.follow(network)).catch(logged(deps.log, 'note which content is public'))
+}
+
+/** Ends a confirmation that no start has used. */
+export async function withdrawConsent(deps: NetworkDeps): Promise<void> {
+  if (!(await wasLastRunOpen(deps))) await new OpenConsent(deps.store, { wasLastRunOpen: false }).withdraw()
+}
+
+async function consentOf(deps: NetworkDeps): Promise<OpenConsent> {
+  return new OpenConsent(deps.store, { wasLastRunOpen: await wasLastRunOpen(deps) })
+}
+
+async function requireNoClusterContent(deps: NetworkDeps): Promise<void> {
   if (await hasSwitchedAlready(deps)) return
 
   const obstacle = obstacleIn(deps.store)
@@ -70,13 +100,14 @@ export async function requireMayBeOpen(deps: NetworkDeps): Promise<void> {
     )
 }
 
-/** Call it before the host opens. `withholds`: only public pins may be served. Throws CONFIG_INVALID. */
+/** Call it before the host opens. `withholds`: only public pins may be served. Throws as `requireMayBeOpen`. */
 export async function enterNetwork(deps: NetworkDeps, network: Config['network']): Promise<{ withholds: boolean }> {
   const { home, store, log } = deps
   const isOpen = network === 'open'
   const withholds = isOpen && obstacleIn(store) !== undefined
 
   if (isOpen) await requireMayBeOpen(deps)
+  await followNetwork(deps, network)
 
   // Only a home directory that an earlier release has already switched gets here with a cluster's content.
   if (withholds) {

@@ -22,6 +22,7 @@ import { noteNewCatalog } from '../home/copied.ts'
 import { type Home, outsideStores } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
+import { followNetwork, requireMayBeOpen } from '../node/open-network.ts'
 import type { PeerPorts } from './assembly/base.ts'
 import { adoptSecret, readSecretFile } from './secret-file.ts'
 
@@ -33,6 +34,8 @@ export interface LockedHomeOptions extends Abortable {
   flags?: Partial<Config>
   /** A file with the secret for a home directory that has no cluster yet. */
   secretFile?: string | undefined
+  /** Confirms that the open network makes the content public that was stored in private. */
+  yes?: boolean
   /** An adjustable log follows `log.level`, and keeps its own level while that is not set. */
   log?: Log & Partial<AdjustableLog>
 }
@@ -71,6 +74,9 @@ export async function openLockedHome(
 
   const config = await readConfig({ home, store, log, output }, flags)
   if (secrets) await adoptSecret({ home, store }, secrets, config)
+
+  if (options.yes && config.network === 'open') await requireMayBeOpen({ home, store, log }, { yes: true })
+  await followNetwork({ home, store, log }, config.network)
 
   return { store, log, config }
 }

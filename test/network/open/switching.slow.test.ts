@@ -55,7 +55,7 @@ test('a lone home with pins, names and an unused invite switches, and serves its
   const cid = await addText(before, 'mine', { wait: 1 })
   await before.names.set('mine', cid)
   await before.invite({ role: 'member' })
-  await before.config('network', 'open')
+  await before.config('network', 'open', { yes: true })
   await before.close()
 
   const anna = await start('anna', { gateway: '127.0.0.1:0' })

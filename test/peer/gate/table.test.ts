@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { listOperations } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import { program } from '../../../src/cli/main.ts'
-import { neutral, others, ways } from './ways.ts'
+import { neutral, others, switches, ways } from './ways.ts'
 
 const advice = 'add it to test/peer/gate/ways.ts, and let it pass src/peer/gate if it is a way out'
 const sorted = (items) => [...new Set(items)].sort()
@@ -46,4 +46,22 @@ test('every option and flag of a way out is tried, or cannot change what leaves'
 
   const flags = ways.flatMap(({ command }) => commands.get(command).options.map(({ long }) => long))
   assert.deepEqual(sorted(flags), sorted([...ways.flatMap((way) => way.flags), ...neutral.flags]), advice)
+})
+
+test('every operation and command that takes an invite or a setting is among the switches', () => {
+  const takesInviteOrSetting = (names) =>
+    names.some((name) => /^(line|invite|network)$/.test(name)) || (names.includes('key') && names.includes('value'))
+  // These change nothing, or take an IPNS key and its value.
+  const unrelated = ['join/preview', 'ipns/import', 'name/publish']
+
+  const routes = declared
+    .filter(({ positional, options }) => takesInviteOrSetting(Object.keys({ ...positional.fields, ...options })))
+    .map(({ path }) => path)
+    .filter((path) => !unrelated.includes(path))
+  assert.deepEqual(sorted(routes), sorted(switches.flatMap((way) => way.routes)), advice)
+
+  const found = [...commands].filter(([, { registeredArguments, options }]) =>
+    takesInviteOrSetting([...registeredArguments, ...options].map((given) => given.name())),
+  )
+  assert.deepEqual(sorted(found.map(([name]) => name)), sorted(switches.map(({ command }) => command)), advice)
 })

@@ -19,6 +19,23 @@ export const ways = [
   { route: 'add', command: 'add', kind: 'members', options: { pin: false }, flags: ['--no-pin'] },
 ]
 
+/**
+ * The ways that give others all that a home directory has. Each needs consent, which consent.slow.test.ts tries with
+ * `line` on a terminal. `to` is who can read afterwards.
+ */
+export const switches = [
+  { command: 'config', routes: ['config'], to: 'everybody', line: 'config network open' },
+  { command: 'start', routes: [], to: 'everybody', line: 'start --network open', keepsRunning: true },
+  { command: 'join', routes: ['join'], to: 'a cluster', line: 'join $(cat invite)' },
+  { command: 'join', routes: [], to: 'a cluster', line: 'join - <invite' },
+  {
+    command: 'setup',
+    routes: ['setup/apply'],
+    to: 'a cluster',
+    line: 'setup --no-service --name ben --presence sometimes --alerts off --share docs --invite $(cat invite)',
+  },
+]
+
 /** The options and flags of those ways that do not change which content leaves. An upload link shows nothing. */
 export const neutral = {
   options: [

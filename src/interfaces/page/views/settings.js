@@ -5,6 +5,7 @@ import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { AlertTest } from '../parts/alert-test.js'
 import { Autostart } from '../parts/autostart.js'
+import { Dialog } from '../parts/dialog.js'
 import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { presenceChoices } from '../parts/presence.js'
@@ -137,14 +138,21 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
   const isEdited = typed !== saved
   useLayoutEffect(() => onEdit?.(isEdited), [isEdited])
 
-  const save = async (given) => {
-    await ask('config', { key: name, value: given })
+  // The choice that the peer saves only with a confirmation.
+  const [unconfirmed, setUnconfirmed] = useState()
+
+  const save = async (given, options) => {
+    await ask('config', { key: name, value: given, ...options })
+    setUnconfirmed(undefined)
     say(atOnce ? `${label}: saved` : `${label}: saved; it takes effect when potluck restarts`)
 
     await onSet()
     // Show the value as the peer has normalized it, unless the user has typed another one meanwhile.
     setTyped((latest) => (latest === given ? undefined : latest))
   }
+
+  const choose = (given) =>
+    save(given).catch((error) => (error.code === 'CONFIRMATION_NEEDED' ? setUnconfirmed(given) : sayWrong(error)))
 
   const id = `set-${name}`
   const needsButton = isEdited && kind !== 'flag' && kind !== 'choice'
@@ -157,12 +165,19 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
         ${next !== undefined && html`<p class="quiet"><span class="state busy">Applies after a restart</span></p>`}
       </div>
       <div class="input">
-        <${Input} id=${id} kind=${kind} choices=${choices} value=${typed} onType=${setTyped} onChoose=${(given) => save(given).catch(sayWrong)} />
+        <${Input} id=${id} kind=${kind} choices=${choices} value=${unconfirmed ?? typed} onType=${setTyped} onChoose=${choose} />
         ${needsButton && html`<${Act} class="main" run=${() => save(typed)}>Save<//>`}
       </div>
     </form>
+    ${unconfirmed && html`<${ConfirmOpen} run=${() => save(unconfirmed, { yes: true })} onClose=${() => setUnconfirmed(undefined)} />`}
   `
 }
+
+const ConfirmOpen = ({ run, onClose }) => html`
+  <${Dialog} title="Make this machine's content public?" onClose=${onClose}>
+    <p>This machine has content that was stored in private. In the open network, anybody can find and read all of it, whether it is pinned or not. That cannot be taken back.</p>
+    <div class="buttons"><${Act} class="danger" run=${run}>Make it public<//><button onClick=${onClose}>Cancel</button></div>
+  <//>`
 
 /** Switches and menus save at once through `onChoose`. Typed text is saved only with the Save button. */
 function Input({ id, kind, choices, value, onType, onChoose }) {

@@ -86,7 +86,12 @@ function addSource(deps: Deps, source: Source, options: AddOptions): Promise<Add
     const addingDeps = { home, store, clock, config, pinning: state.pinning(), collect }
 
     // `around` runs the add, and then ends the pin that `options.replaces` names, if any.
-    return replacements.around({ ...options, profile, signal }, (addOptions) => add(addingDeps, source, addOptions))
+    const added = await replacements.around({ ...options, profile, signal }, (addOptions) =>
+      add(addingDeps, source, addOptions),
+    )
+
+    const isPublic = config.network === 'open' && !options.onlyHash
+    return isPublic ? { ...added, public: true } : added
   })
 }
 

@@ -12,7 +12,7 @@ import { peerSetup } from '../setup/setup.ts'
 type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'lifecycle' | 'devices' | 'page'>
 
 export interface MachineMethods extends Pick<Peer, 'disks' | 'service' | 'setup' | 'ui' | 'events'> {
-  config(key?: string, value?: string): Promise<Partial<Config>>
+  config(key?: string, value?: string, options?: { yes?: boolean | undefined }): Promise<Partial<Config>>
   /** Throws NO_PEER when this peer is offline. */
   identity(): { peerId: PeerId; addresses: string[] }
 }
@@ -24,7 +24,7 @@ export function machineMethods(deps: Deps, peer: () => Peer): MachineMethods {
   const live = new Live({ clock, random, log }, pollersOf(peer, clock, state.online))
 
   return {
-    config: (key, value) => lifecycle.configure(key, value),
+    config: (key, value, options) => lifecycle.configure(key, value, options),
     disks: peerDisks({ home, store, environment, operations, followDisks: () => lifecycle.followDisks() }),
     service: peerService({ home, operations, random }),
     setup: peerSetup(peer, { home, operations, openOther, clock, random }),
