@@ -61,7 +61,7 @@ test('labels and names follow a home directory into a private network, and back'
   await peer.names.set('site', second, { ifVersion: version })
   await peer.close()
 
-  peer = await start('a', open)
+  peer = await start('a', { ...open, yes: true })
   assert.deepEqual(await labelsOf(peer), ['first', 'second'])
   assert.equal(await text(peer.cat('second')), 'second')
   assert.equal(await text(peer.cat('site')), 'second')
@@ -93,7 +93,7 @@ test('a home directory cannot become open while its trash has a pin', async (t) 
   await peer.gc()
   await peer.close()
 
-  peer = await start('a', open)
+  peer = await start('a', { ...open, yes: true })
   assert.deepEqual(await labelsOf(peer), ['kept'])
 })
 
