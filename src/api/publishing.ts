@@ -81,7 +81,7 @@ export const publishingOperations = {
   }),
   unpublish: operation({
     path: 'unpublish',
-    summary: 'Stop serving published content; it stays pinned',
+    summary: 'End a publication, which stays pinned; it then fails if another publication contains the content',
     allows: 'manage',
     positional: positional<[cid: CidText]>({ cid: cidText() }),
     result: object({ cid: text(), note: optional(text('the members that may still serve it')), unconfirmed }),

@@ -82,14 +82,17 @@ async function publishedCidOf({ peer, signal }: OnPeer, given: string): Promise<
 
   const all = await Array.fromAsync(peer.publishList({ signal }))
   let matches = all.filter(({ ref }) => ref === given)
+  let presentCid: string | undefined
   for (const hidden of [undefined, true]) {
     if (matches.length > 0 || all.length === 0) break
 
     const now = await peer.publish(given, { ...cwdFor(given), hidden, dryRun: true, signal }).catch(useFallback)
+    presentCid ??= now?.cid
     matches = all.filter(({ cid, ref }) => cid === now?.cid || ref === now?.ref)
   }
 
-  if (matches.length <= 1) return matches[0]?.cid ?? given
+  // What has no publication of its own may be a part of another one.
+  if (matches.length <= 1) return matches[0]?.cid ?? presentCid ?? given
   const versions = matches.map(({ cid, since }) => `${cid} (${since.slice(0, 10)})`).join(', ')
   throw new NodeError('REQUEST_INVALID', `'${given}' is published in several versions; give one of ${versions}`)
 }

@@ -68,6 +68,7 @@ export type NodeErrorCode =
   | 'SETUP_INCOMPLETE'
   | 'SIMULATION_FAILED'
   | 'STILL_NAMED'
+  | 'STILL_PUBLISHED'
   | 'STOPPING'
   | 'THUMBNAILS_BUSY'
   | 'TOKEN_INVALID'
@@ -362,6 +363,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   CONFIRMATION_NEEDED: [usage, 409],
   DOWNLOAD_NEEDED: [usage, 409],
   STILL_NAMED: [failed, 409],
+  STILL_PUBLISHED: [failed, 409],
   UNSETTLED: [unavailable, 503],
   UPLOAD_UNKNOWN: [notFound, 404],
   UPLOADS_FULL: [failed, 503],

@@ -23,7 +23,7 @@ export interface RpcDeps
   peer: RpcPeer
   operations: Operations
   ipnsKeys: Pick<IpnsKeys, 'create' | 'rename'>
-  publishing: Pick<Publishing, 'publishSupplied' | 'isPublished' | 'unpublish'>
+  publishing: Pick<Publishing, 'publishSupplied' | 'isPublished' | 'end'>
   /** Throws NO_PEER. */
   needOnline: () => Online
   pinning: () => PinningDeps

@@ -213,8 +213,9 @@ export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
   return deps.operations.run({ signal }, async (signal) => {
     await requireUnnamed(deps.needOnline().components, cid, { signal })
 
+    // As in Kubo, a pin can be removed while another one contains its content.
     const unpublishes = publishes(context) && (await deps.publishing.isPublished(cid, signal))
-    if (unpublishes) await deps.publishing.unpublish(cid.toString(), { signal })
+    if (unpublishes) await deps.publishing.end(cid, signal)
 
     return await unpinContent(deps.pinning(), cid, { isAutomatic: caller.keyId !== undefined, signal })
   })

@@ -37,6 +37,7 @@ import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import { type PinRequestOptions, pinContent } from '../operations/pins.ts'
 import type { Reading } from '../operations/reading.ts'
+import { findContaining } from './containing.ts'
 import { storedContents } from './contents.ts'
 import { type PublicPinDeps, pinForPublishing } from './pinning.ts'
 import { PublishedReading } from './published-reading.ts'
@@ -82,7 +83,7 @@ interface PublishingDeps
   operations: Operations
   lifecycle: OnlineLifecycle
   publicNames: Pick<PublicNames, 'announceIn' | 'recordOf'>
-  reading: Pick<Reading, 'dnslinks'>
+  reading: Pick<Reading, 'dnslinks' | 'run'>
 }
 
 export class Publishing {
@@ -211,24 +212,41 @@ export class Publishing {
 
   readonly unpublish: Peer['unpublish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      const { records } = requireMember(this.#deps.needOnline().components)
+      const { records, ledger } = requireMember(this.#deps.needOnline().components)
       const advice = `'${commands.publishList()}' lists the published CIDs`
       const cid = parseCid(givenText.trim())
       if (!cid) throw new NodeError('REQUEST_INVALID', `'${givenText.slice(0, 80)}' is not a CID; ${advice}`)
 
-      const read = await records.get(publicationKey(cid), { signal })
-      const { key, siblings, context } = acceptPartial(read)
-      if (!siblings.some(({ value }) => value)) {
-        // If too few members answered, the record may still exist, and this throws instead.
-        requireConclusive(read)
-        throw new NodeError('REF_NOT_FOUND', `${cid} is not published; ${advice}`)
-      }
+      const ended = await this.end(cid, signal)
+      const answers = ended ?? (await this.#askAll({ cids: [cid], hasChanged: false, isUrgent: false }, signal))
+      const deps = { records, ledger, reading: this.#deps.reading, isPublished: this.isPublished.bind(this) }
+      const { root, unread } = await findContaining(deps, cid, answers, signal)
 
-      await requireNoKeyAt(this.#deps.needOnline().components, cid, { signal })
-      const silent = await records.withdraw(key, context, { signal })
-      const [answers = []] = await this.#settle([cid], ['serving', 'fetching'], signal, silent)
-      return { cid: cid.toString(), ...unconfirmedOf(answers) }
+      if (root) throw stillPublished(cid, root, { hasEnded: ended !== undefined })
+      if (!ended) throw new NodeError('REF_NOT_FOUND', `${cid} is not published; ${advice}`)
+
+      const { unconfirmed, note } = unconfirmedOf(answers)
+      const notes = [note, unread && `the publication ${unread} could not be read, and may contain it`].filter(Boolean)
+      return { cid: cid.toString(), unconfirmed, ...(notes.length > 0 && { note: notes.join('; ') }) }
     })
+
+  /** Ends one publication, and returns what the members then say. Undefined if there is none. Throws STILL_NAMED. */
+  async end(cid: CID, signal: AbortSignal): Promise<Answer[] | undefined> {
+    const { records } = requireMember(this.#deps.needOnline().components)
+
+    const read = await records.get(publicationKey(cid), { signal })
+    const { key, siblings, context } = acceptPartial(read)
+    if (!siblings.some(({ value }) => value)) {
+      // If too few members answered, the record may still exist, and this throws instead.
+      requireConclusive(read)
+      return undefined
+    }
+
+    await requireNoKeyAt(this.#deps.needOnline().components, cid, { signal })
+    const silent = await records.withdraw(key, context, { signal })
+    const [answers = []] = await this.#settle([cid], ['serving', 'fetching'], signal, silent)
+    return answers
+  }
 
   /** Whether this CID is the root of a publication, as far as the members that answer know. */
   async isPublished(root: CID, signal: AbortSignal): Promise<boolean> {
@@ -405,6 +423,12 @@ export class Publishing {
     await using _server = this.#server
     this.#server = undefined
   }
+}
+
+function stillPublished(cid: CID, root: CID, { hasEnded }: { hasEnded: boolean }): NodeError {
+  const own = hasEnded ? 'its own publication has ended' : 'it has no publication of its own'
+  const advice = `'${commands.unpublish(`${root}`)}' ends that`
+  return new NodeError('STILL_PUBLISHED', `${cid} stays public: ${own}, but ${root} contains it; ${advice}`)
 }
 
 function whyNeverServing({ components }: Online, { network }: Config): string | undefined {

@@ -7,9 +7,10 @@ import { NodeError } from '../home/errors.ts'
 
 export const publishingProtocol = '/potluck/publishing/1.0.0'
 
-/** These three keep an answer far below the size limit of a call. */
+/** These keep an answer far below the size limit of a call. */
 export const askedMax = 100
 export const addressesMax = 16
+export const containingMax = 8
 const textMax = 400
 
 const why = sentence('reason', textMax)
@@ -35,6 +36,8 @@ const report = maps('report', 'kind', {
     /** The URL at which its public gateway listens. */
     gateway: maybe(sentence('URL', textMax)),
     hasOnlyGateway: maybe(flag),
+    /** Some other publications that contain the question's first CID. Absent if the member cannot tell. */
+    containing: maybe(list('list of CIDs', cid('CID'), containingMax)),
   },
 })
 export type Report = TypeOf<typeof report>

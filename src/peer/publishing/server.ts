@@ -19,13 +19,15 @@ import { CopyTable, copyIdOf, rootOf } from './copy-table.ts'
 import { CopyWorker, untilWoken } from './copy-worker.ts'
 import { openPublicHost, type PublicHost } from './public-host.ts'
 import { PublicationFollower } from './record-follower.ts'
-import { addressesMax, type CopyState, type RecordState, type Report } from './reports.ts'
+import { addressesMax, type CopyState, containingMax, type RecordState, type Report } from './reports.ts'
 import { copiesTable, ServedCopies } from './served-copy.ts'
 
 /** Concurrent announcements that users wait for. A member whose request is left out repeats it. */
 const urgentMax = 16
 /** How many roots are passed to a new announcer without a pause for other work. */
 const rootsPerSlice = 256
+/** With more queued copies than this, a report assumes that one of them is still being fetched. */
+const queuedCheckedMax = 100
 
 interface ServerDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log' | 'activity'> {
   online: Online
@@ -137,7 +139,21 @@ export class PublicServer implements Worker, AsyncDisposable {
       hasOnlyGateway: !host,
       copies: cids.map((cid) => this.#copyStateOf(cid)),
       records: cids.map((cid) => this.#recordStateOf(cid)),
+      containing: cids[0] && this.#containing(cids[0]),
     }
+  }
+
+  #containing(cid: CID): CID[] | undefined {
+    const table = this.#table
+    const others = this.#index.copiesWith(cid).filter((id) => id !== copyIdOf(cid) && table.isPublished(id))
+    const roots = Array.from(others.take(containingMax), (id) => rootOf(table.get(id)!))
+    if (roots.length > 0) return roots
+
+    // The index has only the copies that are complete.
+    const queued = table.queued(queuedCheckedMax)
+    const isFetching = queued.length === queuedCheckedMax || queued.some((id) => table.isPublished(id))
+    const hasFailed = table.obstacles().some(({ kind }) => kind !== 'needed')
+    return isFetching || hasFailed ? undefined : []
   }
 
   /** Applies the setting `provide`. */
