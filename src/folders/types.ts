@@ -148,6 +148,7 @@ export interface FolderState extends MovedDirectories {
 
 /** An ignore file in the shared state, or a conflict copy of one. */
 export interface SharedRuleFile {
+  /** Its path in the folder. */
   name: string
   /** The machine that wrote it. */
   machine: string
@@ -164,14 +165,20 @@ export interface PathVersion {
   ended?: { machine: string; atMs: number } | undefined
 }
 
+export interface RuleFilesOptions extends Abortable {
+  /** Returns the caller's copy of a file's content, which then need not be read. */
+  saved?: (cid: CID) => Uint8Array | undefined
+  /** Whether the caller needs the ignore files of a subdirectory. Default: true. */
+  appliesIn?: (directory: string) => boolean
+}
+
 /** What a disk looks up in the shared state before it reports local changes. */
 export interface SharedLookup {
   readonly folderId: string
-  /**
-   * Reads the shared ignore files. Throws FOLDER_PAUSED until the state and those files have arrived. `saved` returns
-   * the caller's copy of a file's content, which then need not be read.
-   */
-  ruleFiles(options: Abortable & { saved?: (cid: CID) => Uint8Array | undefined }): Promise<SharedRuleFile[]>
+  /** Reads the shared ignore files. Throws FOLDER_PAUSED until the state and those files have arrived. */
+  ruleFiles(options: RuleFilesOptions): Promise<SharedRuleFile[]>
+  /** The paths that the state has, although a nested ignore file among these rules names them. */
+  stoppedPaths(rulesText: string): Promise<IteratorObject<string>>
   /** Resolves when the reachable states are merged, and the machine that shares the folder has listed its files. */
   untilListed(options: Abortable): Promise<void>
   /** The retained versions of some names in a directory, newest first. */
@@ -302,8 +309,9 @@ export interface Warning {
    * - `left behind`: the path is ignored, and has not moved with its directory.
    * - `ignored before`: the path is not shared, because an ignore rule for another directory may be meant for it. That
    *   happens after its directory was moved, or after the rule was edited.
+   * - `stopped`: the folder has the path, but a nested ignore file names it.
    */
-  losses: readonly (Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before')[]
+  losses: readonly (Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before' | 'stopped')[]
 }
 
 export interface LocalChange {

@@ -1,6 +1,7 @@
 // Extracts the ignore rules that name a directory, such as `/photos/raw`, and treats potluck's and Syncthing's rules
 // alike. Only these rules need an update when a directory is moved (moved-rules.ts).
 import type { Ignores } from './left-out.ts'
+import { isNestedLine } from './nested.ts'
 import { matcherOf } from './patterns.ts'
 import { syncthingMatcher } from './syncthing.ts'
 import { exampleOf, type SyncthingRule } from './syncthing-patterns.ts'
@@ -19,8 +20,9 @@ export const syncthingSeparator = '\0'
 export function rulesWithDirectory(text: string): Rule[][] {
   const [own = '', syncthing = '[]'] = text.split(syncthingSeparator)
 
-  // An empty line separates potluck's own files.
-  const files = own.split('\n\n').map((file) => file.split('\n').filter((rule) => !rule.startsWith('!')))
+  // An empty line separates potluck's own files. A nested one moves with its directory, and needs no update.
+  const topFiles = own.split('\n\n').filter((file) => !isNestedLine(file))
+  const files = topFiles.map((file) => file.split('\n').filter((rule) => !rule.startsWith('!')))
 
   // Only Syncthing's negated rules have `keepsBelow`.
   const syncthingRules: SyncthingRule[] = JSON.parse(syncthing)

@@ -61,6 +61,12 @@ export class IgnoreKeeper {
     if (isLost) this.#markAllUnsearched()
   }
 
+  /** The rules that were last set, also in an earlier run. Empty if they are unknown. */
+  get lastRules(): string {
+    if (this.#rules !== undefined) return this.#rules
+    return this.#records.state === 'intact' ? Buffer.from(this.#records.get('last-rules') ?? []).toString() : ''
+  }
+
   get needsSearch(): boolean {
     return this.#records.unsearched.size > 0
   }

@@ -1,6 +1,7 @@
 // Decides which paths are excluded from a folder. Synchronized directories and mounts both use these rules. Pure.
 import { isGuestState, isTemporary } from '../../content/files/write/temporary.ts'
 import { isGitTransient } from '../git/transient.ts'
+import { isNestedLine, nestedFilesIn, nestedMatcher } from './nested.ts'
 import { matcherOf } from './patterns.ts'
 import { syncthingMatcher } from './syncthing.ts'
 
@@ -25,7 +26,7 @@ export function isNeverShared(path: string): boolean {
 }
 
 /**
- * Serializes the parsed ignore files and Syncthing's rules. Equal rules give the same text. Blank lines separate the
+ * Serializes the ignore files, as `placedRules` gives them, and Syncthing's rules. Equal rules give the same text. Blank lines separate the
  * files, and a NUL character precedes the JSON of Syncthing's rules.
  */
 export function rulesText(files: readonly string[], syncthing: unknown): string {
@@ -36,13 +37,15 @@ export function rulesText(files: readonly string[], syncthing: unknown): string 
 /** Builds a matcher from the result of `rulesText`. Ignoring a directory ignores everything in it. */
 export function ignoring(text: string): Ignores {
   const [own, syncthing] = text.split('\0')
-  const matches = own ? matcherOf(own.split('\n\n')) : undefined
+  const topFiles = own ? own.split('\n\n').filter((file) => !isNestedLine(file)) : []
+  const matches = matcherOf(topFiles)
+  const matchesNested = nestedMatcher(nestedFilesIn(text))
   const matchesSyncthing = syncthing ? syncthingMatcher(JSON.parse(syncthing)) : undefined
 
   return (path, isFolder) => {
     if (isNeverShared(path) || matchesSyncthing?.(path, isFolder)) return true
 
     const withSlash = isFolder ? `${path}/` : path
-    return matches?.(withSlash) ?? false
+    return matches(withSlash) || matchesNested(withSlash)
   }
 }

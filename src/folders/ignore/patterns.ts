@@ -7,6 +7,11 @@ import { decodeLines, type TextLine } from '../../base/text-file.ts'
 /** The accepted names of an ignore file. Notepad and TextEdit add an extension and hide it. */
 export const ruleFileNames: readonly string[] = ['.potluckignore', '.potluckignore.txt', '.potluckignore.rtf']
 
+/** True for the path of an ignore file, at any depth. */
+export function isRuleFile(path: string): boolean {
+  return ruleFileNames.includes(path.slice(path.lastIndexOf('/') + 1))
+}
+
 /** The file's patterns, one per line, in NFC. Throws a SyntaxError that says what to correct. */
 export function parseRules(bytes: Uint8Array): string {
   const lines = decodeLines(bytes)

@@ -1,9 +1,11 @@
 // Stops access keys from changing the ignore rules. The rules decide which files of a disk are shared, so a client that
 // could change them could read ignored files, or stop other files from being backed up.
+import { posix } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
 import { foldedName } from '../../content/files/write/names.ts'
 import { FoldersError } from '../errors.ts'
 import { originalOf } from '../map/conflict-names.ts'
+import { changedMatches } from '../map/matching-rows.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import { ruleFileNames } from './patterns.ts'
@@ -13,10 +15,14 @@ export interface ChangeOptions extends Abortable {
   protectsRules?: boolean | undefined
 }
 
-/** True for a path at or below an ignore file or a conflict copy of one, in any case of letters. */
-export function isRulesPath([first = '']: readonly string[]): boolean {
+/** True for a path at or below an ignore file or a conflict copy of one, at any depth and in any case of letters. */
+export function isRulesPath(names: readonly string[]): boolean {
+  return names.some(isRulesName)
+}
+
+function isRulesName(given: string): boolean {
   // Strip one conflict suffix after another, since a conflict copy may have copies of its own.
-  let name: string | undefined = foldedName(first)
+  let name: string | undefined = foldedName(given)
   while (name !== undefined) {
     if (ruleFileNames.includes(name)) return true
     name = originalOf(name)
@@ -25,12 +31,12 @@ export function isRulesPath([first = '']: readonly string[]): boolean {
 }
 
 /** Throws RULES_PROTECTED. */
-export function requireOutsideRules([first = '']: readonly string[]): void {
-  if (!isRulesPath([first])) return
+export function requireOutsideRules(names: readonly string[]): void {
+  if (!isRulesPath(names)) return
 
   throw new FoldersError(
     'RULES_PROTECTED',
-    `a device or access key cannot change '${first}': it decides which files on the folder's machines are shared`,
+    `a device or access key cannot change '${names.join('/')}': it decides which files on the folder's machines are shared`,
   )
 }
 
@@ -41,13 +47,14 @@ export function requirePermitted(puts: readonly { names: readonly string[] }[], 
   for (const { names } of puts) requireOutsideRules(names)
 }
 
-/** Throws RULES_PROTECTED if the ignore files of two top directories differ. */
+/** Throws RULES_PROTECTED if the ignore files in or below two top directories differ. */
 export async function requireSameRules(
   nodes: Nodes,
   before: Directory | undefined,
   after: Directory | undefined,
 ): Promise<void> {
-  for await (const differences of nodes.differences(before?.names, after?.names)) {
-    for (const [name] of differences) requireOutsideRules([name])
-  }
+  const trees = { before: before?.names, after: after?.names }
+  const matches = (path: string): boolean => isRulesName(posix.basename(path))
+
+  for await (const [path] of changedMatches(nodes, trees, { matches })) requireOutsideRules(path.split('/'))
 }

@@ -5,6 +5,7 @@
 // contents of a directory of that name (`below`). A tag identifies a version by the writes (dots) that made it.
 // `nodes.shownAtAll` returns the item that users see at each of several paths.
 
+import { posix } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -13,21 +14,28 @@ import { readFile } from '../../content/files/read/read.ts'
 import { limits } from '../../core/limits.ts'
 import { FoldersError } from '../errors.ts'
 import { type Ignores, ignoring, rulesText } from '../ignore/left-out.ts'
-import { parseRules, ruleFileNames } from '../ignore/patterns.ts'
+import { isNestedPath, placedRules } from '../ignore/nested.ts'
+import { parseRules } from '../ignore/patterns.ts'
 import { folderLimits } from '../limits.ts'
-import { machineOfCopy, mayBeCopyName, originalOf } from '../map/conflict-names.ts'
+import { machineOfCopy, mayBeCopyName } from '../map/conflict-names.ts'
 import { hasSeen, machineOf } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
-import { shownIn } from '../map/shown.ts'
+import { type Shown, shownIn } from '../map/shown.ts'
 import { parseTag, tagOf } from '../map/tags.ts'
-import type { Directory, Row, State } from '../map/types.ts'
+import type { NamedRow, Row, State } from '../map/types.ts'
 import { markerName } from '../objects/keys.ts'
 import { isMarker } from '../objects/markers.ts'
 import type { Arrival } from '../open/arrival.ts'
-import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from '../types.ts'
+import type { Edit, FolderState, Item, PathVersion, RuleFilesOptions, SharedLookup, SharedRuleFile } from '../types.ts'
 import { rowNamesOf, versionsOfName } from './path-versions.ts'
+import { RuleCache } from './rule-cache.ts'
+import { StoppedFiles } from './stopped-files.ts'
 
-type Source = Pick<FolderState, 'reader' | 'fetchDag'> & { readonly nodes: Nodes; readonly state: State }
+interface Source extends Pick<FolderState, 'reader' | 'fetchDag'> {
+  readonly nodes: Nodes
+  readonly state: State
+  readonly ruleCache?: RuleCache
+}
 
 /**
  * Returns the caller's saved copy of an ignore file. The store may no longer have its content if the folder is lean,
@@ -35,18 +43,13 @@ type Source = Pick<FolderState, 'reader' | 'fetchDag'> & { readonly nodes: Nodes
  */
 type SavedContent = (cid: CID) => Uint8Array | undefined
 
-/** The rows of ignore files and of their conflict copies, in the top directory whose rows have the CID `rowsCid`. */
-interface RuleRows {
-  rowsCid: CID
-  rows: ReadonlyMap<string, Row>
-}
-
 export class StateLookup implements SharedLookup {
   readonly folderId: string
   readonly #arrival: Pick<Arrival, 'isComplete'>
   readonly untilListed: SharedLookup['untilListed']
   readonly #source: Source
-  #ruleRows: RuleRows | undefined
+  readonly #ruleCache: RuleCache
+  readonly #stopped = new StoppedFiles()
 
   constructor(
     source: Source,
@@ -57,45 +60,40 @@ export class StateLookup implements SharedLookup {
     this.untilListed = untilListed
     this.#arrival = arrival
     this.#source = source
+    this.#ruleCache = source.ruleCache ?? new RuleCache()
     this.folderId = folderId
   }
 
-  async ruleFiles({ saved, ...options }: Abortable & { saved?: SavedContent }): Promise<SharedRuleFile[]> {
+  async ruleFiles({ saved, appliesIn, ...options }: RuleFilesOptions): Promise<SharedRuleFile[]> {
     if (!this.#arrival.isComplete)
       throw new FoldersError('FOLDER_PAUSED', 'waiting for its file list and ignore rules from a machine that has it')
 
-    const { top } = this.#source.state
-    if (!top) return []
-    const rows = await this.#ruleRowsIn(top)
+    const rows = await this.#ruleCache.rows.in(this.#source.nodes, this.#source.state.top?.names)
+    const lastContents = this.#ruleCache.contents
+    const savedOrCached: SavedContent = (cid) => saved?.(cid) ?? lastContents.get(`${cid}`)
 
     const files: SharedRuleFile[] = []
-    for (const { name, item, entries } of shownIn([...rows])) {
-      if (item.type === 'folder') continue
-      const machine = machineOfCopy(name) ?? machineOf(entries[0]!.dot)
-      const content = await this.#contentOf(item, saved, options).catch((error: unknown) => {
+    const contents = new Map<string, Uint8Array>()
+    for (const { name, item, entries } of shownRuleFiles(rows)) {
+      const isNested = isNestedPath(name)
+      const isIrrelevant = isNested && appliesIn?.(posix.dirname(name)) === false
+      if (item.type === 'folder' || isIrrelevant) continue
+
+      const machine = machineOfCopy(posix.basename(name)) ?? machineOf(entries[0]!.dot)
+      const content = await this.#contentOf(item, savedOrCached, options).catch((error: unknown) => {
         options.signal?.throwIfAborted()
         throw new FoldersError('FOLDER_PAUSED', `waiting for '${name}' from ${machine}: ${sentenceOf(error)}`)
       })
+      if (isNested && !(content instanceof Error)) contents.set(`${item.cid}`, content)
       files.push({ name, machine, cid: item.cid, content })
     }
+
+    this.#ruleCache.contents = contents
     return files
   }
 
-  async #ruleRowsIn({ names: rowsCid }: Directory): Promise<ReadonlyMap<string, Row>> {
-    const { nodes } = this.#source
-    const cached = this.#ruleRows
-
-    // Finding the conflict copies takes a pass over the whole top directory. Skip it if there is no ignore file.
-    if (!cached) {
-      const ruleFiles = await nodes.rowsOf(rowsCid, ruleFileNames)
-      if (ruleFiles.size === 0) return new Map()
-    }
-
-    // If the incremental update fails, read all rows: garbage collection may have deleted the nodes of the previous top
-    // directory.
-    const rows = await readRuleRows(nodes, rowsCid, cached).catch(() => readRuleRows(nodes, rowsCid, undefined))
-    this.#ruleRows = { rowsCid, rows }
-    return rows
+  stoppedPaths(rules: string): Promise<IteratorObject<string>> {
+    return this.#stopped.in(this.#source.nodes, this.#source.state.top?.names, rules)
   }
 
   /** Returns an `Error` for a file that the user must fix. Throws if the content cannot be fetched. */
@@ -147,17 +145,12 @@ export class StateLookup implements SharedLookup {
   }
 }
 
-/** Finds the rows of ignore files. Given an earlier result, it reads only the rows that have changed since. */
-async function readRuleRows(nodes: Nodes, rowsCid: CID, earlier: RuleRows | undefined): Promise<Map<string, Row>> {
-  const rows = new Map(earlier?.rows)
-  for await (const differences of nodes.differences(earlier?.rowsCid, rowsCid)) {
-    for (const [name, _rowBefore, row] of differences) {
-      const isRuleFile = row && ruleFileNames.includes(originalOf(name) ?? name)
-      if (isRuleFile) rows.set(name, row)
-      else rows.delete(name)
-    }
+/** The items of rows that are given by their paths. Each has its whole path as its name. */
+function* shownRuleFiles(rows: ReadonlyMap<string, Row>): Generator<Shown> {
+  for (const [directory, group] of Map.groupBy(rows, ([path]) => posix.dirname(path))) {
+    const named = group.map(([path, row]): NamedRow => [posix.basename(path), row])
+    for (const shown of shownIn(named)) yield { ...shown, name: posix.join(directory, shown.name) }
   }
-  return rows
 }
 
 /** A file of the folder, fetched if necessary. The caller limits its size. */
@@ -189,9 +182,9 @@ export async function readRules(source: Source, clock: Clock, options: Abortable
 
   try {
     const files = await withDeadline(clock, folderLimits.rulesWaitMs, 'reading the ignore rules', read, options)
-    const rules = files.map(({ content }) => {
+    const rules = files.map(({ name, content }) => {
       if (content instanceof Error) throw content
-      return parseRules(content)
+      return placedRules(name, parseRules(content))
     })
     return ignoring(rulesText(rules, undefined))
   } catch {

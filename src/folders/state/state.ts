@@ -41,6 +41,7 @@ import { currentAt, readRules } from './lookup.ts'
 import { type StatePolicy, standalonePolicy } from './policy.ts'
 import { joinChecked, RemoteStates, withoutFuture } from './remote-states.ts'
 import { type RootsOptions, StateRoots } from './roots.ts'
+import { RuleCache } from './rule-cache.ts'
 import { type WriteKind, type Writers, writerOf } from './writers.ts'
 
 export type { StateDeps }
@@ -74,6 +75,7 @@ interface ChangeOutcome<T> {
 const writeKinds = { onDisk: '', notOnDisk: 'r', draft: 's' } as const satisfies Record<string, WriteKind>
 
 export class SharedState implements FolderState {
+  readonly ruleCache = new RuleCache()
   readonly #deps: StateDeps
   readonly #options: StateOptions
   readonly #turns = new Turns()
@@ -396,7 +398,7 @@ export class SharedState implements FolderState {
       readRules: async (state) => {
         // Flush first, since the change in progress may itself have written the ignore file.
         await deps.writer.flush()
-        return await readRules({ ...source, state }, this.#deps.clock, options)
+        return await readRules({ ...source, state, ruleCache: this.ruleCache }, this.#deps.clock, options)
       },
     }
   }

@@ -122,5 +122,5 @@ export async function remove(resource: Resource, signal: AbortSignal): Promise<v
   if (puts.length > 0) await folder.state.put(puts, { signal })
 
   // Restoring the path to nothing deletes the directory with all that is below it.
-  if (isDirectory) await folder.state.restore(names, undefined, { signal })
+  if (isDirectory) await folder.state.restore(names, undefined, { signal, protectsRules: true })
 }

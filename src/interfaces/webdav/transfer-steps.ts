@@ -1,6 +1,8 @@
 // The steps that COPY and MOVE have in common, whether they stay within one shared folder or not: checking the request,
 // listing the entries to transfer, and clearing the destination.
+
 import { limits } from '../../core/limits.ts'
+import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import type { Put } from '../../folders/map/put.ts'
 import type { DavCall } from './call.ts'
 import { requireConditions, requireUnlocked } from './conditions.ts'
@@ -62,6 +64,7 @@ export async function checkAndList(request: Transfer, source: Resource, target: 
     if (!entry.below) continue
 
     for await (const child of entriesIn(source.folder, entry.below)) {
+      requireOutsideRules([...path, child.name])
       entries.push({ path: [...path, child.name], entry: child })
     }
   }

@@ -13,7 +13,8 @@ import { platform } from '../../base/platform.ts'
 import { IgnoreKeeper, type InferRules, type LocalTree } from '../../folders/ignore/keeper.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
 import type { MovedPath, MovedPaths } from '../../folders/ignore/moved-paths.ts'
-import { parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
+import { isNestedPath, nestedFilesIn, orphanedRules, placedRules } from '../../folders/ignore/nested.ts'
+import { isRuleFile, parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../folders/ignore/syncthing.ts'
 import { SystemFiles } from '../../folders/ignore/system-files.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
@@ -89,16 +90,9 @@ export class Rules {
    * shared. Throws if the mount's own rule files are unreadable.
    */
   async read(): Promise<string | undefined> {
-    const { peer, overlay, local } = this.#deps
+    const { peer, overlay, local, entries } = this.#deps
 
-    // Rule files that were changed in this mount, or exist only here.
-    const ownRules: string[] = []
-    for (const name of ruleFileNames) {
-      const isChangedOrLocal = overlay.changed.has(overlay.placeAt(name)!) || local.entryAt(name)
-      if (isChangedOrLocal && (await overlay.find(name)))
-        ownRules.push(await parseRuleFile(name, async () => parseRules(await readRuleFile(this.#deps, name))))
-    }
-
+    const ownRules = await this.#ownRules()
     const hasSyncthingRules = (await overlay.find(syncthingRulesName))?.type === 'file'
     const readSyncthing = () => readSyncthingRules((name) => readRuleFile(this.#deps, name), platform.name)
     const syncthing = hasSyncthingRules ? await parseRuleFile(syncthingRulesName, readSyncthing) : undefined
@@ -106,7 +100,12 @@ export class Rules {
     const sharedRulesOrReason = await peer.rules().catch(sentenceOf)
     if (typeof sharedRulesOrReason === 'string') return sharedRulesOrReason
 
-    const text = rulesText([...ownRules, ...sharedRulesOrReason], syncthing)
+    const present = [...ownRules, ...sharedRulesOrReason]
+    const orphaned = await orphanedRules(this.#keeper.lastRules, present, {
+      isHere: async (directory) => local.namesIn(directory).length > 0,
+      isShared: async (directory) => Boolean(await entries.lookup(directory)),
+    })
+    const text = rulesText([...present, ...orphaned], syncthing)
 
     if (text !== this.#rulesText || !this.#isRead) await this.#keeper.setRules(text, this.#localTree())
     if (this.#keeper.needsSearch) await this.#keeper.search(this.#localTree())
@@ -116,6 +115,24 @@ export class Rules {
     this.#isRead = true
     if (text !== this.#rulesText) this.#apply(text)
     return undefined
+  }
+
+  /** The rules of the ignore files that were changed in this mount, or exist only here. */
+  async #ownRules(): Promise<string[]> {
+    const { overlay, local } = this.#deps
+    const known = nestedFilesIn(this.#keeper.lastRules).map(({ path }) => path)
+    const changed = Array.from(overlay.changed, ({ path }) => path).filter(isRuleFile)
+
+    const all: string[] = []
+    for (const path of new Set([...ruleFileNames, ...known, ...changed])) {
+      const isChangedOrLocal = overlay.changed.has(overlay.placeAt(path)!) || local.entryAt(path)
+      const found = isChangedOrLocal && (await overlay.find(path))
+      if (!found || (isNestedPath(path) && found.type === 'folder')) continue
+
+      const rules = await parseRuleFile(path, async () => parseRules(await readRuleFile(this.#deps, path)))
+      all.push(placedRules(path, rules))
+    }
+    return all
   }
 
   #apply(text: string): void {

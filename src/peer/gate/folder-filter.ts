@@ -12,6 +12,7 @@ import { sha256Text } from '../../core/block.ts'
 import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { type Ignores, ignoring, rulesText } from '../../folders/ignore/left-out.ts'
+import { placedRules } from '../../folders/ignore/nested.ts'
 import { parseRules } from '../../folders/ignore/patterns.ts'
 import type { MapView } from '../../folders/map/item-marks.ts'
 import { emptyState } from '../../folders/map/join.ts'
@@ -19,6 +20,7 @@ import { Nodes } from '../../folders/map/nodes.ts'
 import { type Shown, shownIn } from '../../folders/map/shown.ts'
 import type { Directory } from '../../folders/map/types.ts'
 import { StateLookup } from '../../folders/state/lookup.ts'
+import type { RuleCache } from '../../folders/state/rule-cache.ts'
 import type { Omissions } from './contents.ts'
 import { isHiddenName } from './hidden.ts'
 
@@ -36,15 +38,16 @@ type FolderReader = BlockReader & { fetchDag(cid: CID, options?: Abortable): Pro
 export async function folderViewOf(
   reader: FolderReader,
   top: Directory | undefined,
-  localRules: string,
+  { localRules, ruleCache }: { localRules: string; ruleCache: RuleCache },
   options: Abortable,
 ): Promise<FolderView> {
   const nodes = new Nodes({ reader, writer: discardingWriter }, options)
   const fetchDag = (cid: CID): Promise<void> => reader.fetchDag(cid, options)
-  const lookup = new StateLookup({ reader, fetchDag, nodes, state: { ...emptyState, top } }, '', { isComplete: true })
+  const source = { reader, fetchDag, nodes, state: { ...emptyState, top }, ruleCache }
+  const lookup = new StateLookup(source, '', { isComplete: true })
 
   const files = (await lookup.ruleFiles(options)).map(({ name, content }) => {
-    if (!(content instanceof Error)) return parseRules(content)
+    if (!(content instanceof Error)) return placedRules(name, parseRules(content))
     throw new FoldersError('FOLDER_PAUSED', `the rules in '${name}' cannot be read: ${content.message}`)
   })
 

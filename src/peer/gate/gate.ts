@@ -7,12 +7,14 @@ import * as commands from '../../advice/commands.ts'
 import type { Contents } from '../../api/contents.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { Lru } from '../../base/lru.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { type Resolved as Found, resolvePath } from '../../content/files/read/resolve.ts'
 import { profileNamed } from '../../content/files/unixfs/profiles.ts'
 import { isWithin } from '../../content/files/write/names.ts'
 import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { savedRulesOf } from '../../folders/ignore/ignored-paths.ts'
+import { RuleCache } from '../../folders/state/rule-cache.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireNoMount } from '../mounts/places.ts'
 import type { OnlineDeps } from '../node/online.ts'
@@ -22,6 +24,9 @@ import { type ArgumentDeps, type ArgumentOptions, meaningOf, notingFolder, onlyF
 import { contentsOf, type DescribeOptions, noOmissions, type Omissions, omissionsIn } from './contents.ts'
 import { FolderFilter, type FolderView, folderViewOf } from './folder-filter.ts'
 import { addOutgoing, type Outgoing, outgoingAt } from './outgoing.ts'
+
+/** Beyond this many linked or published folders, some are searched for their ignore files again. */
+const cachedFoldersMax = 256
 
 interface GateDeps extends ArgumentDeps, Pick<OnlineDeps, 'environment'> {
   /** The `profile` setting. */
@@ -72,6 +77,8 @@ export interface Passage {
 export class SharingGate {
   readonly #deps: GateDeps
   readonly #filter = new FolderFilter()
+  /** By folder. A cache is right for any map, so it does no harm if another folder takes the name. */
+  readonly #ruleCaches = new Lru<string, RuleCache>(cachedFoldersMax)
 
   constructor(deps: GateDeps) {
     this.#deps = deps
@@ -198,7 +205,9 @@ export class SharingGate {
     const isUnwritten = open !== undefined && open.state.state.top === undefined
     const top = isUnwritten || isAsItIsHere ? open?.state.state.top : await folders?.top(folder, { path, signal })
     const localRules = open ? savedRulesOf(this.#deps.store.table('folders'), open.options.id) : ''
-    return await folderViewOf(reader, top, localRules, { signal })
+    const ruleCache = this.#ruleCaches.get(folder) ?? new RuleCache()
+    this.#ruleCaches.set(folder, ruleCache)
+    return await folderViewOf(reader, top, { localRules, ruleCache }, { signal })
   }
 
   /** What this machine's directory has at a path of a folder, and the folder does not. */

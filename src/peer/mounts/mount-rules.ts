@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { rulesInForce } from '../../folders/ignore/in-force.ts'
+import { placedRules } from '../../folders/ignore/nested.ts'
 import { allSystemFiles } from '../../folders/ignore/system-files.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { StateLookup } from '../../folders/state/lookup.ts'
@@ -38,7 +39,9 @@ export class MountRules {
 /** The rules of the folder's ignore files. If the folder shares system files, a last rule says so. */
 function ignoreRulesOf(folder: OpenFolder, files: readonly SharedRuleFile[]): Rules {
   const rules = files.flatMap((shared) =>
-    rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }),
+    rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }).map((text) =>
+      placedRules(shared.name, text),
+    ),
   )
   return folder.options.skipsSystemFiles ? rules : [...rules, allSystemFiles]
 }

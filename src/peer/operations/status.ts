@@ -13,6 +13,7 @@ import type { Mounts } from '../mounts/mounts.ts'
 import { missingAdmission } from '../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { lockedHere } from './folders/locked.ts'
+import { stoppedNotes } from './folders/stopped.ts'
 import type { PageLinks } from './page-links.ts'
 import { backlogOf, lostContent, offSiteOf, replicasOf, verdictOf } from './safety-status.ts'
 
@@ -67,6 +68,7 @@ async function onlineStatus(
   const safetyFacts = await monitor.safety(online, options)
   const problems = await monitor.list(options)
   const notices = [...monitor.notices(), ...olderMemberNotices(online)].map(sentenceOfTrouble)
+  notices.push(...stoppedNotes(online.folders?.all() ?? []))
 
   const { verdictFields, troubles } = verdictOf(online, safetyFacts, problems)
 

@@ -38,6 +38,24 @@ withFile(
   },
 )
 
+withFile('an ignore file in a subdirectory applies, also if it ignores itself and is moved', async (world) => {
+  await world.fs.names.make('a', { type: 'folder', mode: 0o755 })
+  await world.write('a/b.key', 'secret')
+  await world.write('a/.potluckignore', '*.key\n.potluckignore')
+  await flush(world)
+  await world.start()
+  await world.fs.names.rename('a', 'c')
+  await flush(world)
+  for (const path of ['c/d.key', 'e.key']) await world.write(path, path)
+  await flush(world)
+
+  assert.deepEqual(
+    Object.keys(world.shared).filter((path) => path.includes('.')),
+    ['e.key'],
+  )
+  assert.equal(readFileSync(join(world.directory, 'local/c/b.key'), 'utf8'), 'secret')
+})
+
 withFile('ignored files stay here when their directory is renamed, until their rule is removed', async (world) => {
   world.rules = ['/a/key\n/a/out/']
   for (const path of ['a', 'a/out']) await world.fs.names.make(path, { type: 'folder', mode: 0o755 })

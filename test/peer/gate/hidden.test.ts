@@ -60,6 +60,16 @@ test('a link withholds hidden files from paths, thumbnails, listings and archive
   }
 })
 
+test('a nested ignore file keeps a file that was shared before it from links, and status names that file', async () => {
+  write({ 'shared/late/a.txt': 'a', 'shared/late/old.key': 'key' })
+  await owner.folders.scan('shared')
+  write({ 'shared/late/.potluckignore': '*.key\n' })
+  await owner.folders.scan('shared')
+
+  assert.deepEqual(await filesOf((await owner.publish('shared/late', { dryRun: true })).cid), ['a.txt'])
+  assert.match((await owner.status()).notices.join(), /shared: .*'late\/old\.key'/)
+})
+
 test('a link says what browsers do not get, and shows a hidden path that it was made for', async () => {
   const { contents } = await owner.links.create('shared/site')
   assert.deepEqual([contents.files, contents.hidden.count, contents.leftOut.hidden.count], [3, 0, 4])

@@ -3,7 +3,7 @@
 // decides. The methods return the index changes that their caller has yet to write.
 
 import type { CID } from 'multiformats/cid'
-import { ruleFileNames } from '../../ignore/patterns.ts'
+import { isRuleFile } from '../../ignore/patterns.ts'
 import { conflictName } from '../../map/conflict-names.ts'
 import { machineOf } from '../../map/entries.ts'
 import type { DiskOptions, HoldReason } from '../../types.ts'
@@ -56,7 +56,7 @@ export class Displacer {
     const { files, root, index, inspector, exclusions, clock } = this.#deps
     const { path, diskStat, cid } = found
     // Do not rename an ignore file: under another name, its rules would not apply until it is shared.
-    if (this.#options.mode === 'receive' || ruleFileNames.includes(path)) return []
+    if (this.#options.mode === 'receive' || isRuleFile(path)) return []
 
     if (diskStat.kind === 'folder') await this.#holdBelow(path)
     const name = conflictName(nameOf(path), machineOf({ writer: this.#options.writer }), clock.nowMs())

@@ -1,7 +1,7 @@
 // Decides which of a scan's deletions count towards a mass deletion. deletions.ts delays those, and deletion-pace.ts
 // decides for how long.
 import type { Clock } from '../../../base/clock.ts'
-import { ruleFileNames } from '../../ignore/patterns.ts'
+import { isRuleFile } from '../../ignore/patterns.ts'
 import type { FileIndex, IndexEntry } from '../index/file-index.ts'
 import { settleLimits } from './deletion-pace.ts'
 import type { Read } from './reading.ts'
@@ -49,7 +49,7 @@ export function deletionsToCount(
  * delayed. Sharing its deletion would share the files that it ignored, which cannot be taken back.
  */
 export function pathCountOf(deleted: readonly IndexEntry[]): number {
-  const hasIgnoreFile = deleted.some(({ path }) => ruleFileNames.includes(path))
+  const hasIgnoreFile = deleted.some(({ path }) => isRuleFile(path))
   return hasIgnoreFile ? Math.max(settleLimits.massPaths, deleted.length) : deleted.length
 }
 

@@ -15,7 +15,7 @@ export interface ExclusionsDeps {
   root: Root
   spellings: Spellings
   table: Table
-  state: Pick<FolderState, 'traceDirectories'>
+  state: Pick<FolderState, 'traceDirectories' | 'currentAt'>
   shared: SharedLookup | undefined
   skipsSystemFiles: boolean | undefined
   /** Absolute path of this peer's home directory. */

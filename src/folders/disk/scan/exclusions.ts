@@ -57,6 +57,8 @@ export class Exclusions {
   #rulesText: string | undefined
   #matchesRulesText = ignoring('')
   readonly #heldBack: HeldBack
+  /** The first few shared paths that a nested ignore file names. */
+  #stoppedPaths: readonly string[] = []
   #systemFiles: SystemFiles | undefined
   /** The paths to which remote changes are written. */
   readonly selected: Selection
@@ -92,6 +94,7 @@ export class Exclusions {
       .filter((path) => this.#heldBack.lacksRule(path))
       .take(diskLimits.problemsShown)
     const warnings = Array.from(heldBack, (path): Warning => ({ path, losses: ['ignored before'] }))
+    for (const path of this.#stoppedPaths) warnings.push({ path, losses: ['stopped'] })
 
     // `rulesText` puts a NUL character before the rules of Syncthing.
     const hasSyncthingRules = this.#rulesText?.includes('\0')
@@ -200,20 +203,34 @@ export class Exclusions {
     return this.#rulesText !== undefined && hashOfRules(this.#rulesText) !== this.#deps.index.rules
   }
 
-  /** Reads the rules. Throws FOLDER_PAUSED if they are unreadable, because ignored files could otherwise be shared. */
-  read(options: Abortable = {}): Promise<void> {
-    return this.#reads.run(() => this.#read(options))
+  /**
+   * Reads the rules, including the nested ignore files above `paths`. Throws FOLDER_PAUSED if they are unreadable,
+   * because ignored files could otherwise be shared.
+   */
+  read(options: Abortable = {}, paths: readonly string[] = []): Promise<void> {
+    return this.#reads.run(async () => {
+      await this.#ruleFiles.nested.lookAbove(paths)
+      await this.#read(options)
+
+      const stopped = await this.#deps.shared?.stoppedPaths(this.#rulesText!)
+      this.#stoppedPaths = stopped?.take(diskLimits.problemsShown).toArray().sort() ?? []
+    })
+  }
+
+  #readText(options: Abortable): Promise<string> {
+    const isTracked = (directory: string): boolean => this.#tracked.has(directory)
+    return this.#ruleFiles.read({ ...options, lastText: this.#heldBack.keeper.lastRules, isTracked })
   }
 
   async #read(options: Abortable): Promise<void> {
-    let text = await this.#ruleFiles.read(options)
+    let text = await this.#readText(options)
 
     // Some editors remove a file while saving it, so read changed rules until they are stable.
     let previous = this.#rulesText ?? text
     while (text !== previous) {
       previous = text
       await sleep(this.#deps.clock, diskLimits.ignoreRereadMs)
-      text = await this.#ruleFiles.read(options)
+      text = await this.#readText(options)
     }
 
     const { turns } = this.#deps

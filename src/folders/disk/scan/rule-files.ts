@@ -1,6 +1,6 @@
 // Reads the ignore files of a folder, on this disk and in the shared state, and combines their rules into one text.
 // Throws FOLDER_PAUSED if they are unreadable, because ignored files could otherwise be shared.
-import { dirname, resolve } from 'node:path'
+import { dirname, posix, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -8,13 +8,22 @@ import { platform } from '../../../base/platform.ts'
 import { stubOf } from '../../../content/files/system/placeholders.ts'
 import { limits } from '../../../core/limits.ts'
 import { onlyDeletesRules, rulesInForce, unreadableRules } from '../../ignore/in-force.ts'
-import { rulesText } from '../../ignore/left-out.ts'
+import { ignoring, rulesText } from '../../ignore/left-out.ts'
+import { isNestedPath, nestedFilesIn, orphanedRules, placedRules } from '../../ignore/nested.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../ignore/syncthing.ts'
 import type { Item, SharedRuleFile } from '../../types.ts'
 import type { ExclusionsDeps } from './exclusions-deps.ts'
+import { NestedFiles } from './nested-files.ts'
 
-type RuleFilesDeps = Pick<ExclusionsDeps, 'files' | 'index' | 'root' | 'shared' | 'expectDeletions'>
+type RuleFilesDeps = Pick<ExclusionsDeps, 'files' | 'index' | 'root' | 'shared' | 'state' | 'expectDeletions'>
+
+interface ReadOptions extends Abortable {
+  /** The rules that were last in force. */
+  lastText: string
+  /** Whether this machine keeps something in a directory. */
+  isTracked: (directory: string) => boolean
+}
 
 /** The last rules that were read from an ignore file that is not shared. */
 interface UnsharedRules {
@@ -33,22 +42,24 @@ interface FileVersions {
 }
 
 export class RuleFiles {
-  /** The names of the ignore files whose unshared edit only deletes rules. */
+  /** The paths of the ignore files whose unshared edit only deletes rules. */
   readonly shortened = new Set<string>()
+  readonly nested: NestedFiles
   readonly #deps: RuleFilesDeps
-  /** By file name. */
+  /** By path. */
   readonly #lastUnsharedRules = new Map<string, UnsharedRules>()
 
   constructor(deps: RuleFilesDeps) {
     this.#deps = deps
+    this.nested = new NestedFiles(deps)
   }
 
   /** Reads every ignore file, and returns all rules as one text. */
-  async read(options: Abortable): Promise<string> {
+  async read({ lastText, isTracked, ...options }: ReadOptions): Promise<string> {
     const { files, root, index } = this.#deps
-    const sharedRuleFiles = await this.#readShared(options)
+    const sharedRuleFiles = await this.#readShared(isTracked, options)
     const sharedFiles = new Map(sharedRuleFiles.map((file) => [file.name, file]))
-    const names = [...new Set([...ruleFileNames, ...sharedFiles.keys()])]
+    const names = [...new Set([...ruleFileNames, ...sharedFiles.keys()])].filter((name) => !isNestedPath(name))
     const stats = await files.statAll(names.map((name) => root.at(name)))
 
     const rules: string[] = []
@@ -65,7 +76,38 @@ export class RuleFiles {
     }
 
     const syncthingRules = this.#orRecentlyDeleted(syncthingRulesName, await this.#readSyncthing())
-    return rulesText(rules, syncthingRules)
+    const nestedRules = await this.#readNested(sharedFiles, { lastText, topText: rulesText(rules, syncthingRules) })
+    return rulesText([...rules, ...nestedRules], syncthingRules)
+  }
+
+  /** The rules of the ignore files in subdirectories. `topText` has the rules of the top directory. */
+  async #readNested(
+    sharedFiles: ReadonlyMap<string, SharedRuleFile>,
+    { lastText, topText }: { lastText: string; topText: string },
+  ): Promise<string[]> {
+    const { files, root, index, state } = this.#deps
+    const lastPaths = nestedFilesIn(lastText).map(({ path }) => path)
+    const known = [...new Set([...lastPaths, ...this.nested.paths, ...sharedFiles.keys()])].filter(isNestedPath)
+    if (known.length === 0) return []
+
+    // An unreadable file in an ignored directory must not pause the folder.
+    const ignoredAtTop = ignoring(topText)
+    const paths = known.filter((path) => !ignoredAtTop(posix.dirname(path), true))
+    const contents = await this.nested.read(paths)
+
+    const present: string[] = []
+    for (const name of paths) {
+      const local = { path: root.at(name), contentOnDisk: contents.get(name), indexedItem: index.get(name)?.item }
+      const versions = this.#rulesOf(name, { ...local, shared: sharedFiles.get(name) })
+      present.push(...versions.map((rules) => placedRules(name, rules)))
+    }
+
+    const orphaned = await orphanedRules(lastText, present, {
+      // A directory that cannot be examined may still be there.
+      isHere: async (directory) => (await files.statAll([root.at(directory)]))[0] !== undefined,
+      isShared: async (directory) => (await state.currentAt([directory])).has(directory),
+    })
+    return [...present, ...orphaned]
   }
 
   /** The rules of each version of one ignore file that applies. Also updates `shortened`. */
@@ -139,16 +181,18 @@ export class RuleFiles {
   /**
    * Reads the ignore files of the shared state. A lean folder, whose content is kept only as the user's files, saves
    * them in the index. Otherwise a local edit would destroy the only copy of the shared version, and no edit is
-   * reported before the rules have been read.
+   * reported before the rules have been read. A partial directory saves them too, since it lacks the nested ones above
+   * its selection.
    */
-  async #readShared(options: Abortable): Promise<SharedRuleFile[]> {
+  async #readShared(appliesIn: ReadOptions['isTracked'], options: Abortable): Promise<SharedRuleFile[]> {
     const { index, shared } = this.#deps
     const savedFiles = index.ruleFiles
     const saved = (cid: CID): Uint8Array | undefined => savedFiles.find((file) => file.cid.equals(cid))?.content
-    const all = (await shared?.ruleFiles({ ...options, saved })) ?? []
+    const all = (await shared?.ruleFiles({ ...options, saved, appliesIn })) ?? []
 
     const ruleFiles = all.flatMap(({ cid, content }) => (content instanceof Error ? [] : [{ cid, content }]))
-    const mustSave = index.leanBytes !== undefined && ruleFiles.some(({ cid }) => !saved(cid))
+    const lacksNested = index.selection.only !== undefined && all.some(({ name }) => isNestedPath(name))
+    const mustSave = (index.leanBytes !== undefined || lacksNested) && ruleFiles.some(({ cid }) => !saved(cid))
     if (mustSave) await index.write([{ ruleFiles }])
     return all
   }

@@ -180,7 +180,7 @@ export class Scanner {
     if (paths.length === 0) return
 
     // A rule may have been added since these paths were listed.
-    await exclusions.read(options)
+    await exclusions.read(options, paths)
 
     const askedMs = clock.monotonicMs()
     const bytes = await turns.run(() => {
@@ -198,9 +198,10 @@ export class Scanner {
    * directories between two parts, and they would not count as renamed.
    */
   async #processParts(parts: Iterable<string[]>, options: Abortable, unvisited?: Set<string>): Promise<void> {
-    await this.#deps.exclusions.read(options)
+    const all = [...parts]
+    await this.#deps.exclusions.read(options, all.flat())
     await this.#deps.turns.run(async () => {
-      for (const part of parts) {
+      for (const part of all) {
         for (const path of part) unvisited?.delete(path)
         await this.#processBatch(part, options)
       }

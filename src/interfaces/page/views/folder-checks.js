@@ -80,7 +80,7 @@ const warningsBanner = (warnings) => html`
 `
 
 /** The losses that leave out whole files, not only their attributes. */
-const fileLosses = ['syncthing rules', 'evicted', 'left behind', 'ignored before']
+const fileLosses = ['syncthing rules', 'evicted', 'left behind', 'ignored before', 'stopped']
 
 /** @param {readonly { losses: readonly string[] }[]} warnings */
 function warningsTitle(warnings) {

@@ -11,7 +11,7 @@ import { FoldersError } from '../../../folders/errors.ts'
 import { folderLimits } from '../../../folders/limits.ts'
 import { holdExplanations } from '../../../folders/open/held-text.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import type { DiskStatus, Held, Loss } from '../../../folders/types.ts'
+import type { DiskStatus, Held, Warning } from '../../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
 import { relativeFile } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
@@ -119,7 +119,7 @@ function shownHeld({ reasons, ...held }: Held): HeldInfo {
   return { ...held, reasons: reasons.map((entry) => ({ ...entry, why: holdExplanations[entry.reason] })) }
 }
 
-const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before', string> = {
+const explanations: Record<Warning['losses'][number], string> = {
   'early date': 'its date is before 1970, and other machines get 1970-01-01 until all members are upgraded',
   'syncthing rules':
     "Syncthing's ignore rules apply on this machine, and matching files are neither shared nor received; rename this file to turn the rules off",
@@ -127,6 +127,8 @@ const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' 
     'it is ignored and has not moved with its directory, because it is in use or has a SQLite journal, or its new path is taken or not ignored, or the move was interrupted; add an ignore rule for the new path before you move it, or it will be shared',
   'ignored before':
     "it is not shared, because an ignore rule for another directory may be meant for it, as after a move or an edit of the rule; make the two match, or add '!' and this path to .potluckignore to share it",
+  stopped:
+    'a .potluckignore in a subdirectory names it, so its changes are not shared; the folder keeps the earlier version until it is deleted there',
   evicted:
     'iCloud has evicted it from this lean folder; unless another machine has it, it has no copy until you download it',
   'special mode': 'its setuid, setgid or sticky bit is not shared',

@@ -74,9 +74,51 @@ test('no key changes the ignore rules', async () => {
   const later = Date.now()
   await until('the clock has moved', () => Date.now() > later)
   const { json } = await phone.ask('folder/delete-many', { name, files: [rules, 'below', 'spare'] })
-  assert.deepEqual(json.done, ['below', 'spare'])
+  assert.deepEqual(json.done, ['spare'])
   assert.equal(await codeOf('restore', { atMs: later }), undefined)
   assert.ok((await namesIn(folders, name)).includes('spare'))
+})
+
+test('no key changes a nested ignore file, not even through its directory', async () => {
+  const [name, rules] = ['nested', 'd/sub/.potluckignore']
+  for (const folder of [name, 'nested-other']) await folders.create(folder)
+  for (const file of ['other', 'plain/a', 'd/a']) await folders.put(name, file, streamOf('*'))
+  const atMs = Date.now()
+  await until('the clock has moved', () => Date.now() > atMs)
+  await folders.put(name, rules, streamOf('*.key'))
+  const before = await folders.stat(name)
+
+  const phone = await Phone.pair(nas)
+  for (const [path, args] of [
+    ['delete', { file: rules }],
+    ['delete', { file: 'd' }],
+    ['delete-many', { files: ['d'] }],
+    ['mv', { from: 'd', to: 'moved' }],
+    ['mv', { from: 'other', to: 'plain/.potluckignore' }],
+    ['move-many', { files: ['d/sub'], to: 'plain' }],
+    ['restore', { atMs }],
+    ['upload/finish', { files: [{ file: rules, cid: await cidOf('*'), size: 1 }], replace: true }],
+  ]) {
+    const { code, json } = await phone.ask(`folder/${path}`, { name, ...args })
+    assert.equal(code ?? (json.failed?.[0] ?? json.results?.[0].failed)?.code, 'RULES_PROTECTED', JSON.stringify(args))
+  }
+
+  for (const [method, body] of [['PUT', '*'], ['DELETE']])
+    assert.equal(await nas.client.outcome(method, `/nested/${rules}`, body), '403 AccessDenied')
+  for (const [method, path, destination] of [
+    ['PUT', rules],
+    ['DELETE', 'd'],
+    ['MOVE', 'd', '/nested/moved'],
+    ['MOVE', 'd', '/nested-other/d'],
+    ['COPY', 'd', '/nested/copied'],
+    ['COPY', 'd', '/nested-other/d'],
+    ['COPY', 'plain', '/nested/d'],
+  ])
+    assert.equal(await dav.status(method, `/nested/${path}`, destination && { destination }), 403, `${method} ${path}`)
+  assert.deepEqual([await folders.stat(name), await namesIn(folders, 'nested-other')], [before, []])
+
+  await folders.delete(name, rules)
+  assert.equal(await dav.status('DELETE', '/nested/d'), 204)
 })
 
 test('no way of creating a path makes it too deep', async () => {
