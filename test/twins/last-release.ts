@@ -2,7 +2,7 @@
 // out of the git history; it runs with the packages that are installed here.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -84,6 +84,10 @@ export async function installRelease(commit: string): ReturnType<typeof openRele
 }
 
 async function bundle(source: string): Promise<void> {
+  // A bundler that builds parts needs the packages' paths below the source, but `node_modules` is a link here.
+  if (existsSync(join(source, 'tools/bundle-parts.js')))
+    await appendFile(join(source, 'tools/bundle-options.js'), 'common.preserveSymlinks = true\n')
+
   if (existsSync(join(source, 'tools/bundle.js'))) await run(process.execPath, ['tools/bundle.js'], { cwd: source })
   else await bundleFirstRelease(source)
   // A compile cache holds one bundle, so releases that shared it would evict each other at every start.
