@@ -12,7 +12,7 @@ import { eachOf } from '../../src/base/parallel.ts'
 import { createPeer } from '../../src/index.ts'
 import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
-import { eventually, Machine, MiB, randomText, upgradeAlone } from './old-cluster.ts'
+import { eventually, Machine, MiB, randomText, startUpgraded, stopForUpgrade } from './old-cluster.ts'
 import { ok, writeTree } from './peers.ts'
 
 const commit = '52f74ba6'
@@ -123,7 +123,8 @@ async function namesAndLinks() {
   const links = await Array.fromAsync(anna.api.links.list())
 
   const commands = folders.map((name) => `folder versions ${name}`)
-  await upgradeAlone(anna, { present, others: [], signal: 'SIGKILL', commands })
+  await stopForUpgrade([{ machine: anna, signal: 'SIGKILL', commands }])
+  await startUpgraded(anna, present)
   for (const name of folders) assert.equal(await text(anna.api.cat(`${name}/${longName}`)), `in ${name}`)
 
   const visit = (name, file, headers = {}) => {

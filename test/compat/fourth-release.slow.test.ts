@@ -7,7 +7,7 @@ import { systemMounts, unmount } from '../../src/peer/mounts/kernel.ts'
 import { noFuse } from '../peer/fuse/fuse.ts'
 import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
-import { eventually, exchangeEdits, Machine, MiB, randomText, upgradeAlone } from './old-cluster.ts'
+import { eventually, exchangeEdits, Machine, MiB, randomText, startUpgraded, stopForUpgrade } from './old-cluster.ts'
 import { ok, readTree, untilSynced, writeTree } from './peers.ts'
 
 const commit = '4c305bd4'
@@ -67,7 +67,7 @@ describe(`upgrading homes of ${commit}`, { skip: (await lacksRelease(commit)) ??
       assert.deepEqual(await readTree(`${root}-draft`), { note: 'draft' })
       await rename(`${root}-away`, root)
     }
-    await Promise.all([anna.start(), ben.restart('SIGTERM')])
+    await Promise.all([anna.start(present), ben.restart('SIGTERM')])
     for (const folder of folders) await exchangeEdits([anna, ben], folder)
     await ok(ben, 'wait')
   })
@@ -123,10 +123,14 @@ describe(`upgrading homes of ${commit}`, { skip: (await lacksRelease(commit)) ??
     const mount = async () => (await Array.fromAsync(ben.api.mounts.list()))[0]
     assert.ok((await mount()).localIn)
 
-    await upgradeAlone(ben, { present, others: [anna], signal: 'SIGKILL', commands: ['folder versions docs'] })
+    await stopForUpgrade([
+      { machine: ben, signal: 'SIGKILL', commands: ['folder versions docs'] },
+      { machine: anna, signal: 'SIGTERM', commands: [] },
+    ])
+    await startUpgraded(ben, present)
     await eventually('it is mounted again', async () => assert.equal((await mount()).state, 'mounted'))
     assert.deepEqual(await readTree(ben.docs), { ...shared, ...local })
-    await anna.start()
+    await anna.start(present)
     await writeTree(ben.docs, { later: 'shared too' })
     await untilSynced([anna.docs], ({ later }) => later === 'shared too')
     assert.deepEqual(await readTree(anna.docs), { ...shared, later: 'shared too' })
