@@ -24,8 +24,8 @@ const localOperations = [
 /** The options of offered operations that stay local, each with a valid value. */
 const localOptions = {
   cat: { password: 'secret' },
-  add: { reference: true, hidden: true, ignore: 'a', preserveMode: true, preserveMtime: true },
-  'dir/put': { hidden: true, ignore: 'a', preserveMode: true, preserveMtime: true },
+  add: { reference: true, hidden: true, ignore: 'a', yes: true, preserveMode: true, preserveMtime: true },
+  'dir/put': { hidden: true, ignore: 'a', yes: true, preserveMode: true, preserveMtime: true },
   stat: { offline: true },
   'pin/add': { public: true },
   'pin/set': { lower: true },

@@ -273,7 +273,26 @@ const whenNamed = (context) => ({
   pin: (options) => named(context.peer, options).then(({ value, note }) => ({ cid: value, note })),
 })
 
+/** `store` takes a path in a private folder. An open peer has no folders, and so nothing to confirm. */
+const confirmsPrivate =
+  (store) =>
+  async ({ peer, local, isOpen }) => {
+    if (isOpen) return await store(peer, tree(), { yes: true })
+
+    await using owner = await temporary({ api })
+    const caller = peer === local ? owner : await overHttp(owner)
+    const path = tree()
+    await owner.folders.share(path, { name: 'diary', private: true, yes: true })
+
+    assert.equal(await codeOf(store(caller, path, {})), 'CONFIRMATION_NEEDED')
+    assert.equal(await codeOf(store(caller, path, { yes: true })), 'done')
+  }
+
 const rows = {
+  'add yes': confirmsPrivate((peer, path, options) => peer.add(path, options)),
+  'dir.put yes': confirmsPrivate(async (peer, path, options) =>
+    peer.dir.put((await peer.add(tree())).cid, path, 'copy', options),
+  ),
   'dir.put hidden': changesPut({ hidden: true }),
   'dir.put ignore': changesPut({ ignore: ['file'] }),
   'dir.put preserveMode': changesPut({ preserveMode: true }),
