@@ -18,7 +18,8 @@ import { hasContents, hasFolders, ok, readTree, untilSynced, writeTree } from '.
 
 const album = { 'large.hex': randomBytes(1_200_000).toString('hex'), 'sub/grüße 1.txt': 'hello', empty: '' }
 
-async function fill(old: Program, withFolders: boolean) {
+async function fill(old: Program, commit: string) {
+  const withFolders = hasFolders(commit)
   let [anna, carl] = (await old.cluster(['anna', 'carl'])) as [RunningPeer, RunningPeer]
   await writeTree(old.path('album'), album)
   await writeTree(old.directory, { referenced: 'r'.repeat(100_000), trashed: 'trashed' })
@@ -44,7 +45,9 @@ async function fill(old: Program, withFolders: boolean) {
     )
   if (withFolders) {
     await untilSynced(roots, (files) => hasContents(files, ...roots))
-    await ok(anna, 'link', 'docs', '--expires', '7d')
+    // The working directory has a `docs` too, which releases from 0.7.0 on refuse as ambiguous.
+    const knowsPrefix = releases.indexOf(commit) >= releases.indexOf('ef3b1aac')
+    await ok(anna, 'link', knowsPrefix ? 'ref:docs' : 'docs', '--expires', '7d')
     await ok({ run: (...args) => old.run(anna.home, args, Buffer.from('secret\n')) }, 'link', cid, '--password')
   }
   return { anna, carl, cid, trashed }
@@ -106,7 +109,7 @@ for (const commit of releases)
     before(async () => {
       upgrade.old = closing.use(await Program.open(closing.use(await installRelease(commit)).launch))
       upgrade.present = closing.use(await Program.open())
-      Object.assign(upgrade, await fill(upgrade.old, withFolders))
+      Object.assign(upgrade, await fill(upgrade.old, commit))
     })
     test('new commands work with the old running peer, or ask for a restart', () => checkOldPeer(upgrade))
     test('both homes open with all their data', () => checkHomes(upgrade))
