@@ -14,6 +14,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
 import type { Setback } from '../../base/setbacks.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { parseCid } from '../../core/cid.ts'
 import { hasTicket } from '../../core/input/pasted-message.ts'
 import type { Reason } from '../../core/roots.ts'
 import { decodeGuestTicket } from '../../network/p2p/door/ticket.ts'
@@ -68,6 +69,10 @@ export class Links extends WakeableWorker implements PeerLinks {
 
       const terms = { cwd, hidden, snapshot: snapshotFor(options), signal, onProgress }
       using argument = await gate.admit(given, terms)
+      // A snapshot is in the store now, and stays there even if no link is made of it.
+      const isSnapshot = argument.omissions !== undefined
+      if (isSnapshot) await this.#deps.peer.online?.components.linkBlocks?.withhold([parseCid(argument.ref)!])
+
       const draftDeps = { clock, random, activeLinkCount: () => this.#active().length }
       const draft = await draftLink(draftDeps, argument.ref, { ...options, name: options.name ?? argument.name })
 

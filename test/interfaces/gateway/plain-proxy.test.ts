@@ -16,6 +16,7 @@ for (const setting of ['links.url', 'page.origins'])
     const urls = [url, `${gateway}/ipfs/${cid}`, `${address}/metrics`]
     const statuses = (headers = {}) => Promise.all(urls.map(async (one) => (await fetch(one, { headers })).status))
     assert.deepEqual(await statuses(), [200, 200, 200])
+    assert.ok(!(await fetch(url)).headers.get('etag').includes(cid))
 
     await peer.config(setting, 'https://files.test')
     assert.deepEqual(await statuses(), [200, 401, 401])

@@ -72,6 +72,15 @@ test('a block of a link is public for as long as any pin has it', async (t) => {
   assert.deepEqual(await statusesOf(owner, [whole.cid, secret, common]), [404, 404, 200])
 })
 
+test('the snapshot for a link that could not be made is withheld too', async (t) => {
+  const { open, sent, secret } = await started(t)
+  await using owner = await open('owner')
+
+  await assert.rejects(owner.links.create(sent, { password: '' }), { code: 'REQUEST_INVALID' })
+  assert.ok(storeOf(owner).has(secret))
+  assert.deepEqual(await statusesOf(owner, [secret]), [404])
+})
+
 test('a link of an earlier release is withheld from the next start on', async (t) => {
   const { open, sent, secret } = await started(t)
   await using owner = await open('owner')

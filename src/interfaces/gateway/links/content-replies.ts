@@ -1,4 +1,6 @@
 // Builds the reply for a path in a link: an HTML page, a file's bytes, a thumbnail, or a ZIP of a directory.
+import { hash } from 'node:crypto'
+import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../../base/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import type { Resolved } from '../../../content/files/read/resolve.ts'
@@ -46,7 +48,7 @@ export function contentReply(context: ReplyContext): Promise<Reply> {
 async function thumbnailReply({ query, found, request, thumbnail }: ReplyContext): Promise<Reply> {
   try {
     const size = thumbnailSizeOf(query.get('size'))
-    const headers = { ...common, 'content-type': 'image/webp', etag: `W/"${found.cid}.${size}"` }
+    const headers = { ...common, 'content-type': 'image/webp', etag: `W/${etagOf(found.cid, size)}` }
     if (isCached(request, headers.etag)) return { status: 304, headers }
 
     const body = await thumbnail(size)
@@ -84,7 +86,7 @@ async function archiveReply({ link, content, found, request, signal }: ReplyCont
     'content-type': 'application/zip',
     'content-disposition': `attachment${filenameParameters(`${name}.zip`)}`,
     'accept-ranges': 'bytes',
-    etag: `"${found.cid}.zip${zipLayout}"`,
+    etag: etagOf(found.cid, `zip${zipLayout}`),
   }
 
   // Only a range needs the size, for which the whole tree must be listed before the first byte is sent.
@@ -120,12 +122,17 @@ function bytesReply({ view, content, found, request, signal }: ReplyContext, nam
     'content-type': type,
     'content-security-policy': bytesPolicy(type),
     'content-disposition': `${disposition}${filenameParameters(name)}`,
-    etag: `"${found.cid}"`,
+    etag: etagOf(found.cid),
   }
   if (isCached(request, headers.etag)) return { status: 304, headers }
 
   const { sizeBytes = 0 } = found
   return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(content, found.cid, { ...bytes, signal }))
+}
+
+/** It is a hash, because the CID would let a visitor ask for the content after the link has ended. */
+function etagOf(cid: CID, variant: string | number = ''): string {
+  return `"${hash('sha256', `${cid} ${variant}`, 'base64url')}"`
 }
 
 function isCached({ headers }: LinkRequest, etag: string): boolean {
