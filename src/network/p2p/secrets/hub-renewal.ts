@@ -4,7 +4,8 @@
 //
 // A hub cannot verify membership, so it trusts only the peers whose addresses came from its invite or its user, and the
 // members listed in the last renewal. Members send the key only if the rotation excluded nobody: an excluded peer could
-// pose as a hub to regain access.
+// pose as a hub to regain access. A renewal also names the members that are awaited after a changeover
+// (changeover.ts), since they may reach the others only through the hub.
 
 import * as inviteAdvice from '../../../advice/invites.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -18,13 +19,14 @@ import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership, Network } from '../../../core/ports.ts'
-import { count, map, maybe, message } from '../../../core/shapes.ts'
+import { count, list, map, maybe, message, text } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { rotationLimits } from './limits.ts'
+import { awaiting, keptOf, type PreviousSecret } from './previous-secret.ts'
 import { decodeRotation } from './rotation-message.ts'
 import { refused } from './rotation-offers.ts'
-import { peers, secretShape, withoutNulls } from './secret-shapes.ts'
+import { awaitedPeers, peers, secretShape, withoutNulls } from './secret-shapes.ts'
 import { keysOf, type Secrets } from './secrets.ts'
 
 export interface HubRenewalDeps {
@@ -39,6 +41,8 @@ export interface HubRenewalDeps {
   adopt: (secrets: Secrets) => Promise<void>
   /** The peers whose addresses came from this hub's invite or its user. */
   known: readonly PeerId[]
+  /** Called when a hub has acknowledged the current key. */
+  onRenewed?: (hub: PeerId) => void
 }
 
 export interface Renewal {
@@ -48,9 +52,12 @@ export interface Renewal {
   members: readonly PeerId[]
   /** Storage machines, which may connect with the previous key too. */
   storage?: readonly PeerId[] | undefined
+  /** The earlier keys that must go on admitting some peers. */
+  awaited?: readonly { keyId: string; peers: readonly PeerId[] }[] | undefined
 }
 
 const protocol = '/potluck/hub-key/1'
+const awaitedWithKey = map('earlier key', { keyId: text('key ID', 8), peers: awaitedPeers })
 const renewals = message(
   withoutNulls(
     map('form', {
@@ -58,6 +65,7 @@ const renewals = message(
       networkKey: secretShape,
       members: peers('list of members'),
       storage: maybe(peers('list of storage machines')),
+      awaited: maybe(list('list of earlier keys', awaitedWithKey, limits.secretsKeptMax)),
     }),
   ),
   { refuse: (what) => refused(`received an invalid key update for a hub: it has ${what}`) },
@@ -66,29 +74,45 @@ const renewals = message(
 /** A hub's secrets after a renewal. Throws ROTATION_REFUSED unless the hub trusts `from`. */
 export function renewed(
   currentSecrets: Secrets,
-  { generation, networkKey, members, storage }: Renewal,
+  { generation, networkKey, members, storage, awaited = [] }: Renewal,
   { from, known, nowMs }: { from: PeerId; known: readonly PeerId[]; nowMs: number },
 ): Secrets {
   if (currentSecrets.current.kind !== 'hub') throw refused('this peer is not a hub, so it does not accept hub keys')
 
   const isTrusted = known.includes(from) || currentSecrets.previous[0]?.members.includes(from)
+  const hasKey = sameBytes(networkKey, currentSecrets.current.bytes)
+  // Confirm a key that is in force to anybody who has it. A member that this hub does not know would else keep sending it.
+  if (hasKey && !isTrusted) return currentSecrets
   if (!isTrusted) throw refused(`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
 
+  const withAwaited = (previous: PreviousSecret): PreviousSecret => {
+    const { keyId } = keysOf({ kind: 'hub', bytes: previous.secret })
+    const named = awaited.find((key) => key.keyId === keyId)
+    return named ? awaiting(previous, named.peers) : previous
+  }
+  if (hasKey) {
+    const previous = currentSecrets.previous.map(withAwaited)
+    const isChanged = previous.some(
+      ({ awaited }, at) => awaited?.join() !== currentSecrets.previous[at]!.awaited?.join(),
+    )
+    return isChanged ? { ...currentSecrets, previous } : currentSecrets
+  }
+
   // An equal generation is accepted: after concurrent rotations, members send the winning key last.
-  if (generation < currentSecrets.generation || sameBytes(networkKey, currentSecrets.current.bytes))
-    return currentSecrets
+  if (generation < currentSecrets.generation) return currentSecrets
   if (generation > currentSecrets.generation + rotationLimits.generationsAheadMax)
     throw refused("the new key was refused: it is too many generations ahead of this hub's key")
 
+  const previous = previousKeysAfter(currentSecrets, { networkKey, members, storage }, nowMs)
   return {
     current: { kind: 'hub', bytes: networkKey },
     generation,
     rotation: undefined,
-    previous: previousKeysAfter(currentSecrets, { networkKey, members, storage }, nowMs),
+    previous: keptOf(previous.map(withAwaited), nowMs),
   }
 }
 
-/** The old keys that stay valid for a while: the one that is being replaced, and earlier ones that have not expired. */
+/** The key that is being replaced, which stays valid for a while, and the earlier ones. */
 function previousKeysAfter(
   { current, previous }: Secrets,
   { networkKey, members, storage }: Omit<Renewal, 'generation'>,
@@ -96,9 +120,8 @@ function previousKeysAfter(
 ): Secrets['previous'] {
   const untilMs = Math.round(nowMs) + times.rotationOverlapMs
   const replaced = { secret: current.bytes, untilMs, members, bootstrap: true, ...(storage && { storage }) }
-  const stillValid = previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
 
-  return [replaced, ...stillValid].slice(0, limits.secretsKeptMax)
+  return [replaced, ...previous.filter((old) => !sameBytes(old.secret, networkKey))]
 }
 
 /** On a hub: accepts new keys. Returns a function that stops serving. */
@@ -114,10 +137,9 @@ export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<voi
     if (!request || !currentSecrets) return
 
     const next = renewed(currentSecrets, renewals.decode(request), { from: channel.peer, known, nowMs: clock.nowMs() })
-    if (next !== currentSecrets) {
-      await adopt(next)
+    if (next !== currentSecrets) await adopt(next)
+    if (next.current !== currentSecrets.current)
       log.info(`this hub has the new key of its cluster (generation ${next.generation}), from ${channel.peer}`)
-    }
 
     // Acknowledge the renewal.
     await channel.write([varintBytes(1)])
@@ -163,6 +185,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
       try {
         await this.#send(peer, renewal, { signal })
         this.#acknowledged.set(peer, renewal.networkKey)
+        this.#deps.onRenewed?.(peer)
       } catch (error) {
         signal.throwIfAborted()
         missedCount++
@@ -196,11 +219,15 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     const rotation = decodeRotation(secrets.rotation)
     if (!rotation || rotation.excluded.length > 0) return undefined
 
+    const awaited = secrets.previous.flatMap(({ kind, secret, awaited: peers }) =>
+      peers ? { keyId: keysOf({ kind: kind ?? 'member', bytes: secret }).keyId, peers } : [],
+    )
     return {
       generation: secrets.generation,
       networkKey: keysOf(secrets.current).networkKey,
       members: rotation.members,
       storage: rotation.roles?.storage,
+      awaited,
     }
   }
 

@@ -1,6 +1,6 @@
 // Encodes and decodes invites. An invite is `potluck1-` (`potluckhub1-` for a hub), then base64url of dag-cbor and a
-// checksum, so that a damaged invite is refused. A cluster with roles uses role invites instead: `potluck2-`, with a
-// token in place of the secret.
+// checksum, so that a damaged invite is refused. Only hubs and servers that share a secret file get those. Other
+// machines get role invites: `potluck2-`, with a token in place of the secret.
 
 import * as dagCbor from '@ipld/dag-cbor'
 import * as inviteAdvice from '../../../advice/invites.ts'

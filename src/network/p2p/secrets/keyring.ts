@@ -110,9 +110,12 @@ export class Keyring implements Admission {
     return [...this.#proven].map(([peer]) => peer)
   }
 
-  /** The access tokens for a hub's index: one for each valid secret, the current one first. */
+  /**
+   * The access tokens for a hub's index, the current one first. A token proves no peer ID, so a secret that admits only
+   * awaited peers has none.
+   */
   hubTokens(): string[] {
-    return this.#validSecrets.list().map(({ keys }) => hubToken(keys.networkKey))
+    return this.#unexpired().map(({ keys }) => hubToken(keys.networkKey))
   }
 
   /** Seals a broadcast for the members. Throws NOT_A_MEMBER on a hub or a storage machine. */
@@ -129,20 +132,24 @@ export class Keyring implements Admission {
    * admits its author.
    */
   unseal(topic: string, from: PeerId, sealed: Uint8Array): Uint8Array | undefined {
-    for (const { keys, old } of this.#validSecrets.list()) {
-      const admitsAuthor = !old || old.members.has(from)
-      if (!keys.gossipKey || !admitsAuthor) continue
+    for (const secret of this.#validSecrets.list()) {
+      const { gossipKey } = secret.keys
+      if (!gossipKey || !this.#validSecrets.admits(secret, from)) continue
 
-      const plain = unseal(keys.gossipKey, { topic, from }, sealed)
+      const plain = unseal(gossipKey, { topic, from }, sealed)
       if (plain) return plain
     }
     return undefined
   }
 
+  #unexpired(): ValidSecret[] {
+    return this.#validSecrets.list().filter((secret) => !this.#validSecrets.hasExpired(secret))
+  }
+
   #scheduleNextExpiry(): void {
     this.#cancelTimer()
 
-    const expiriesMs = this.#validSecrets.list().flatMap(({ old }) => old?.untilMs ?? [])
+    const expiriesMs = this.#unexpired().flatMap(({ old }) => old?.untilMs ?? [])
     if (expiriesMs.length === 0) return
 
     const delayMs = Math.min(...expiriesMs) - this.#clock.nowMs()

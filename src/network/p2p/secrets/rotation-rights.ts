@@ -52,6 +52,8 @@ export interface RotateRequest {
   exclude: readonly PeerId[]
   /** Set for a rotation caused by a change of roles. Any other rotation invalidates all role invites. */
   keepsRoleInvites?: boolean
+  /** A machine that was just forgotten. It gets no secret, but may connect for a while to learn of its removal. */
+  informs?: PeerId | undefined
 }
 
 /**

@@ -22,7 +22,9 @@ import { equalRights, may, requireRight } from '../../../core/rights.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { NetError } from '../errors.ts'
+import { awaitedIn, isChangeover } from './changeover.ts'
 import { rotationLimits } from './limits.ts'
+import { isInForce, stillAwaiting } from './previous-secret.ts'
 import { openRotation, rotationOf, signRotation } from './rotation-message.ts'
 import { encodeOffer, offers, ownRank, protocol, refused } from './rotation-offers.ts'
 import { isStorageForm, nextRotation, type RotationLedger, recipientsOf, signedFormFor } from './rotation-recipients.ts'
@@ -39,6 +41,8 @@ export interface RotationDeps {
   clock: Clock
   random: Random
   log: Log
+  /** The hubs that this peer knows, apart from members. */
+  hubs?: () => readonly PeerId[]
   /** The secrets in force; undefined in the open network. */
   secrets: () => Secrets | undefined
   /**
@@ -54,9 +58,11 @@ export interface Rotated {
   reached: PeerId[]
   /**
    * Members that did not answer or refused the secret. Unless a peer was excluded, they can catch up until the old
-   * secret expires.
+   * secret expires, and after a changeover at any time.
    */
   missed: PeerId[]
+  /** This rotation has turned roles on. */
+  changedOver?: true
 }
 
 /** Starts answering other members' offers. The returned worker offers the secret to members that come back online. */
@@ -72,7 +78,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   readonly #ledger: RotationLedger
   #calls: Calls | undefined
   #stopListening = () => {}
-  /** Members that are known to have the current secret. */
+  /** Members and hubs that are known to have the current secret. */
   readonly #upToDate = new Set<PeerId>()
   /** Set if our rotation lost to a concurrent one that lacks its exclusions or its invalidation of role invites. */
   #rotationToRepeat: RotateRequest | undefined
@@ -116,14 +122,32 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    * NOT_A_MEMBER on a hub or in the open network, ROTATION_REFUSED if this peer excludes itself, and ROLE_REFUSED.
    */
   async rotate(request: RotateRequest, options: Abortable = {}): Promise<Rotated> {
-    const rotation = await this.#inTurn(() => this.#createRotation(request))
+    const { rotation, changedOver } = await this.#inTurn(() => this.#createRotation(request))
 
     const others = recipientsOf(this.#ledger, rotation).filter((peer) => peer !== this.#deps.network.self)
     const reached = await this.#offerAll(others, options)
     this.wake()
 
     const missed = others.filter((peer) => !reached.includes(peer))
-    return { generation: rotation.generation, reached, missed }
+    return { generation: rotation.generation, reached, missed, ...(changedOver && { changedOver }) }
+  }
+
+  /** The members and hubs that this peer has not seen with a newer secret since the changeover. */
+  awaited(): PeerId[] {
+    const ownSecrets = this.#currentSecrets()
+    const stored = ownSecrets ? awaitedIn(ownSecrets) : []
+    if (stored.length === 0) return stored
+
+    const hubs = this.#deps.hubs?.() ?? []
+    const belongs = (peer: PeerId): boolean => this.#ledger.roleOf(peer) !== undefined || hubs.includes(peer)
+    return stored.filter((peer) => belongs(peer) && !this.#upToDate.has(peer))
+  }
+
+  /** Notes that a member or hub has the current secret. */
+  confirm(peer: PeerId): void {
+    const isNews = this.awaited().includes(peer)
+    this.#upToDate.add(peer)
+    if (isNews) this.wake()
   }
 
   status(): string {
@@ -140,7 +164,10 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
     const lacking = this.#membersLackingSecret()
     const proven = lacking.filter((peer) => membership.proven(peer))
-    await this.#offerAll(proven, { signal })
+    // In a large cluster most members are not connected to each other, and would stay awaited for good.
+    const online = this.awaited().filter((peer) => membership.member(peer)?.liveness === 'alive')
+    await this.#offerAll([...new Set([...proven, ...online])], { signal })
+    await this.#inTurn(() => this.#storeAwaited())
 
     // Check again soon if a member is connected but has not proven its membership yet.
     const isArriving = ({ peer }: { peer: PeerId }): boolean => lacking.includes(peer) && !proven.includes(peer)
@@ -158,6 +185,16 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     // Wait for a running change and refuse new ones: the caller may install another cluster's secret next.
     this.#isClosed = true
     await this.#turns.run(async () => {})
+  }
+
+  /** Ends the old secret for the peers that have changed over or no longer belong to the cluster. */
+  async #storeAwaited(): Promise<void> {
+    const ownSecrets = this.#currentSecrets()
+    const awaited = new Set(this.awaited())
+    if (!ownSecrets || awaited.size === awaitedIn(ownSecrets).length) return
+
+    const previous = stillAwaiting(ownSecrets.previous, (peer) => awaited.has(peer))
+    await this.#deps.adopt({ ...ownSecrets, previous }, { only: undefined })
   }
 
   /** The rotation that this peer has to make without being asked, if any. */
@@ -200,7 +237,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     return this.#refusedGenerations.values().some((generation) => generation >= ownSecrets.generation)
   }
 
-  async #createRotation(request: RotateRequest): Promise<Rotation> {
+  async #createRotation(request: RotateRequest): Promise<{ rotation: Rotation; changedOver: boolean }> {
     const { membership, signer } = this.#deps
     const ownSecrets = this.#currentSecrets()
 
@@ -211,16 +248,23 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
     const generation = Math.max(ownSecrets.generation, ...this.#refusedGenerations.values()) + 1
     const rotation = nextRotation(this.#deps, this.#ledger, { ownSecrets, request, generation })
-    await this.#adopt(ownSecrets, rotation, signRotation(signer, rotation))
-    return rotation
+    await this.#adopt(ownSecrets, rotation, signRotation(signer, rotation), request.informs)
+    return { rotation, changedOver: isChangeover(ownSecrets, rotation) }
   }
 
-  async #adopt(ownSecrets: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {
+  async #adopt(ownSecrets: Secrets, rotation: Rotation, signed: Uint8Array, informs?: PeerId): Promise<void> {
+    const { clock, network, hubs } = this.#deps
     const recipients = recipientsOf(this.#ledger, rotation)
-    const nowMs = Math.round(this.#deps.clock.nowMs())
-    const next = rotated(ownSecrets, rotation, signed, nowMs, recipients)
-    const only = rotation.excluded.length > 0 ? recipients : undefined
-    await this.#deps.adopt(next, { only })
+    const excludes = rotation.excluded.length > 0
+
+    // After an exclusion no hub is trusted, since the excluded machine could have posed as one.
+    const knownHubs = excludes ? [] : (hubs?.() ?? [])
+    const others = [...recipients, ...knownHubs].filter((peer) => peer !== network.self)
+    const next = rotated(ownSecrets, rotation, signed, Math.round(clock.nowMs()), {
+      recipients: informs ? [...recipients, informs] : recipients,
+      awaited: isChangeover(ownSecrets, rotation) ? others : [],
+    })
+    await this.#deps.adopt(next, { only: excludes ? recipients : undefined })
 
     this.#upToDate.clear()
     this.#mismatchSinceMs = undefined
@@ -260,7 +304,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       return signed ? encodeOffer({ take: signed }) : encodeOffer({})
     }
 
-    this.#upToDate.add(from)
+    this.confirm(from)
     return encodeOffer({})
   }
 
@@ -348,7 +392,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     if (!ownSecrets?.rotation) return []
 
     // Once the earlier secrets have expired, a member that still has one can no longer connect to catch up.
-    const isPreviousValid = ownSecrets.previous.some(({ untilMs }) => untilMs > nowMs)
+    const isPreviousValid = ownSecrets.previous.some((secret) => isInForce(secret, nowMs))
     if (!isPreviousValid) return []
 
     const rotation = rotationOf(ownSecrets)

@@ -37,26 +37,32 @@ export function withoutNulls<T extends object>(shape: Shape<T>): Shape<Optional<
  */
 type Optional<T> = Partial<T> & { [K in keyof T as undefined extends T[K] ? never : K]: T[K] }
 
+/** Members and hubs. A peer can know more hubs than it dials, so their number has no tighter limit. */
+export const awaitedPeers = list('list of awaited peers', peerId, 2 * limits.membersMax)
+
+export const previousSecrets = list(
+  'list of previous secrets',
+  withoutNulls(
+    map('previous secret', {
+      secret: secretShape,
+      untilMs: count('time'),
+      members: peers('list of members'),
+      bootstrap: flag,
+      kind: maybe(word('kind', ['storage'])),
+      storage: maybe(peers('list of storage machines')),
+      awaited: maybe(awaitedPeers),
+    }),
+  ),
+  limits.secretsKeptMax,
+)
+
 export const storedSecrets = message(
   map('form', {
     kind: word('kind', ['member', 'hub', 'storage']),
     bytes: secretShape,
     generation: count('generation'),
     rotation: nullable(bytes('rotation', Number.POSITIVE_INFINITY)),
-    previous: list(
-      'list of previous secrets',
-      withoutNulls(
-        map('previous secret', {
-          secret: secretShape,
-          untilMs: count('time'),
-          members: peers('list of members'),
-          bootstrap: flag,
-          kind: maybe(word('kind', ['storage'])),
-          storage: maybe(peers('list of storage machines')),
-        }),
-      ),
-      limits.secretsKeptMax,
-    ),
+    previous: previousSecrets,
   }),
   { refuse: damaged },
 )

@@ -2,7 +2,7 @@
 // while. Rotation replaces the current secret. The previous one then admits, until it expires, only the peers that were
 // members at that time and, if nobody was excluded, bootstrap peers. A hub has the network key alone: it completes
 // handshakes and relays, and proves no membership. A storage machine has the same key, and is a member because the
-// ledger says so.
+// ledger says so. The secret from before roles is the exception to the expiry (changeover.ts).
 //
 // Secrets are immutable values. A member's secret that was never rotated is stored as its bare 32 bytes, as in older
 // potluck versions. Everything else is stored as a tag followed by dag-cbor.
@@ -10,36 +10,19 @@ import { compare as compareBytes } from 'uint8arrays/compare'
 import * as inviteAdvice from '../../../advice/invites.ts'
 import { sameBytes } from '../../../base/bytes.ts'
 import { sha256 } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { NetError } from '../errors.ts'
 import { encodeInvite, type Invite } from './invite.ts'
 import { type ClusterKeys, deriveKeys, hubKeys, secretBytes } from './keys.ts'
 import { rotationLimits } from './limits.ts'
+import { awaiting, keptOf, type PreviousSecret } from './previous-secret.ts'
 import { damaged, storedSecrets } from './secret-shapes.ts'
 
 /** The cluster secret, or on a hub or storage machine the network key derived from it. Both have 32 bytes. */
 export interface ClusterKey {
   kind: 'member' | 'hub' | 'storage'
   bytes: Uint8Array
-}
-
-export interface PreviousSecret {
-  secret: Uint8Array
-  /** When it expires, in milliseconds since 1970. */
-  untilMs: number
-  /** The peers that may still connect with it: the members at the time when it was replaced. */
-  members: readonly PeerId[]
-  /** Whether bootstrap peers may also connect with it, such as a hub that does not have the new key yet. */
-  bootstrap: boolean
-  /**
-   * The kind of this key. Set only if it differs from the current key's kind, because this member was a storage machine
-   * at the time.
-   */
-  kind?: 'storage' | undefined
-  /** On a hub: storage machines that may also connect with it. Unlike `members`, they cannot announce the next key. */
-  storage?: readonly PeerId[] | undefined
 }
 
 export interface Secrets {
@@ -107,16 +90,22 @@ export function keyOfRotation({ secret, secretHash }: Rotation): ClusterKey {
   return { kind: secretHash ? 'storage' : 'member', bytes: secret }
 }
 
+interface Audience {
+  recipients?: readonly PeerId[]
+  /** For a changeover: the members and hubs that the replaced secret admits without a time limit. */
+  awaited?: readonly PeerId[]
+}
+
 /**
  * The secrets after a rotation. `signed` is its encoded form. Only the `recipients` of the new key may go on
- * connecting with a previous secret, apart from bootstrap peers.
+ * connecting with a previous secret, apart from bootstrap peers and the `awaited` ones.
  */
 export function rotated(
   secrets: Secrets,
   rotation: Rotation,
   signed: Uint8Array,
   nowMs: number,
-  recipients: readonly PeerId[] = [...rotation.members, ...(rotation.roles?.storage ?? [])],
+  { recipients = [...rotation.members, ...(rotation.roles?.storage ?? [])], awaited = [] }: Audience = {},
 ): Secrets {
   const current = keyOfRotation(rotation)
   const excludes = rotation.excluded.length > 0
@@ -129,17 +118,15 @@ export function rotated(
   const olderSecrets = secrets.previous.map((previous) => narrowed(previous, { recipients, excludes, untilMs }))
   const replaced = { secret: secrets.current.bytes, untilMs, members: recipients, bootstrap: !excludes }
 
-  const previous = [replaced, ...olderSecrets]
-    .filter((secret) => secret.untilMs > nowMs)
-    .slice(0, limits.secretsKeptMax)
-    .map((secret) => convertedToKind(secret, secrets.current.kind, current.kind))
+  const kept = keptOf([awaiting(replaced, awaited), ...olderSecrets], nowMs)
+  const previous = kept.map((secret) => convertedToKind(secret, secrets.current.kind, current.kind))
 
   return { current, generation: rotation.generation, rotation: signed, previous }
 }
 
 /**
  * An older secret after another rotation. It no longer admits the peers that the rotation leaves out. After an
- * exclusion, it also admits no bootstrap peers, and expires by `untilMs`.
+ * exclusion, it also admits no bootstrap peers or hubs, and expires by `untilMs` for all but the awaited members.
  */
 function narrowed(
   previous: PreviousSecret,
@@ -149,7 +136,8 @@ function narrowed(
   const members = previous.members.filter((peer) => recipientSet.has(peer))
   if (!excludes) return { ...previous, members }
 
-  return { ...previous, members, untilMs: Math.min(previous.untilMs, untilMs), bootstrap: false }
+  const awaited = previous.awaited?.filter((peer) => recipientSet.has(peer)) ?? []
+  return awaiting({ ...previous, members, untilMs: Math.min(previous.untilMs, untilMs), bootstrap: false }, awaited)
 }
 
 /** Adapts a previous secret when a rotation turns a storage machine into a member, or the reverse. */

@@ -1,6 +1,7 @@
 // The currently valid cluster secrets, and membership proofs made with them. After the secret is replaced, the previous
 // one stays valid for a while, but admits only the peers listed with it. With `bootstrap` set, bootstrap peers may
-// connect too. A proof has one HMAC for each secret, so that members that missed a replacement can check it.
+// connect too. It does not expire for the peers that are awaited after a changeover (changeover.ts). A proof has one
+// HMAC for each secret, so that members that missed a replacement can check it.
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'
@@ -8,12 +9,13 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { Admission } from '../../../core/ports.ts'
 import { networkLimits } from '../limits.ts'
 import { type ClusterKeys, memberProof, provesMember } from './keys.ts'
-import { type ClusterKey, keysOf, type PreviousSecret, type Secrets } from './secrets.ts'
+import type { PreviousSecret } from './previous-secret.ts'
+import { type ClusterKey, keysOf, type Secrets } from './secrets.ts'
 
 export interface ValidSecret {
   keys: ClusterKeys
   /** The expiry and admitted peers of a previous secret. Undefined for the current one. */
-  old: { untilMs: number; members: ReadonlySet<PeerId>; bootstrap: boolean } | undefined
+  old: { untilMs: number; members: ReadonlySet<PeerId>; bootstrap: boolean; awaited: ReadonlySet<PeerId> } | undefined
 }
 
 export class ValidSecrets implements Admission {
@@ -47,20 +49,30 @@ export class ValidSecrets implements Admission {
     this.#allSecrets = allOf(secrets)
   }
 
-  /** The secrets that have not expired, newest first. */
+  /** The secrets that admit some peer, newest first. */
   list(): ValidSecret[] {
-    const nowMs = this.#clock.nowMs()
-    return this.#allSecrets.filter(({ old }) => old === undefined || old.untilMs > nowMs)
+    return this.#allSecrets.filter((secret) => !this.hasExpired(secret) || secret.old!.awaited.size > 0)
+  }
+
+  /** An expired secret admits only its awaited peers. */
+  hasExpired({ old }: ValidSecret): boolean {
+    return old !== undefined && old.untilMs <= this.#clock.nowMs()
+  }
+
+  /** Whether this peer's proofs and broadcasts may be made with this secret now. */
+  admits(secret: ValidSecret, peer: PeerId): boolean {
+    const { old } = secret
+    if (!old || old.awaited.has(peer)) return true
+
+    return old.members.has(peer) && !this.hasExpired(secret)
   }
 
   /** Whether the peer may connect with this secret now. If so, records it as the newest secret that both have. */
-  connects({ keys, old }: ValidSecret, peer: PeerId): boolean {
-    if (old) {
-      const isListed = old.members.has(peer) || (old.bootstrap && this.#bootstrap.has(peer))
-      if (!isListed || this.#clock.nowMs() >= old.untilMs) return false
-    }
+  connects(secret: ValidSecret, peer: PeerId): boolean {
+    const isBootstrap = secret.old?.bootstrap && this.#bootstrap.has(peer) && !this.hasExpired(secret)
+    if (!isBootstrap && !this.admits(secret, peer)) return false
 
-    this.#sharedKeyIds.set(peer, keys.keyId)
+    this.#sharedKeyIds.set(peer, secret.keys.keyId)
     return true
   }
 
@@ -90,8 +102,9 @@ export class ValidSecrets implements Admission {
 
     // Every part is checked against every secret, so that the time taken does not show which one matched.
     let isProven = false
-    for (const { keys, old } of this.list()) {
-      const admitsPeer = keys.memberKey !== undefined && (old === undefined || old.members.has(peer))
+    for (const secret of this.list()) {
+      const { keys } = secret
+      const admitsPeer = keys.memberKey !== undefined && this.admits(secret, peer)
       const matches = anyPartProves(keys.memberKey ?? nobodysKey, peer, proof)
       if (admitsPeer && matches) isProven = true
     }
@@ -118,7 +131,7 @@ function allOf({ current, previous }: Secrets): ValidSecret[] {
 
 // On a hub, the previous secrets are also just network keys.
 function oldSecret(currentKind: ClusterKey['kind'], previous: PreviousSecret): ValidSecret {
-  const { kind = currentKind, secret, untilMs, members, storage = [], bootstrap } = previous
-  const old = { untilMs, members: new Set([...members, ...storage]), bootstrap }
+  const { kind = currentKind, secret, untilMs, members, storage = [], bootstrap, awaited } = previous
+  const old = { untilMs, members: new Set([...members, ...storage]), bootstrap, awaited: new Set(awaited) }
   return { keys: keysOf({ kind, bytes: secret }), old }
 }

@@ -57,7 +57,7 @@ async function clusterOf(scope: Scope, given: string[]) {
     const kept = new StoredSecrets({ clock, table: new MemoryTable() }, { self, invited })
     const machine = { self, roles, isAway: false, held: () => kept.live.secrets }
     const network = new MemoryNetwork(networks, self)
-    const membership = { self, members: () => [], proven: () => !machine.isAway }
+    const membership = { self, members: () => [], member: () => undefined, proven: () => !machine.isAway }
     const deps = { network, membership, ledger, signer, clock, random, log: silentLog }
     const rotations = scope.use(await kept.openRotations(deps))
     runWorkers(scope, deps, [rotations])
