@@ -22,7 +22,7 @@ export interface Alert {
   event: 'begin' | 'end' | 'test'
   /** Identifies one occurrence of a problem. Its `begin` and `end` alerts have the same ID. */
   id: string
-  kind: ProblemKind | 'test'
+  kind: ProblemKind | 'joined' | 'test'
   title: string
   message: string
   /** The name of the machine that sends it. */

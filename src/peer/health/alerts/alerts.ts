@@ -16,11 +16,11 @@ import type { OnlineDeps } from '../../node/online.ts'
 import type { Operations } from '../../operations/in-flight.ts'
 import { jobProblemId } from '../problems/jobs.ts'
 import { alertLimits, problemLimits, soon } from '../problems/limits.ts'
-import type { Problem } from '../problems/problem.ts'
+import { forOutside, type Problem } from '../problems/problem.ts'
 import { StoredRow } from '../problems/stored.ts'
 import { failedCheck } from '../safety.ts'
 import { type ChannelTest, testChannel } from './channel-test.ts'
-import { beginAlertFor, endAlertFor, newStamp } from './compose.ts'
+import { type AlertSubject, beginAlertFor, endAlertFor, newStamp } from './compose.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { type Incident, type Moment, nextStep, type Step } from './incidents.ts'
 import { Outbox } from './outbox.ts'
@@ -123,7 +123,7 @@ export class Alerts {
     const step = nextStep(previous, listedProblem, moment)
 
     // Only a listed problem can begin, and only an incident that was announced can end. So both events have an alert.
-    const alert = step.event === 'begin' ? beginAlertFor(this.#deps, problem!, self) : previous?.alert
+    const alert = step.event === 'begin' ? beginAlertFor(this.#deps, forOutside(problem!), self) : previous?.alert
     if (step.incident) this.#incidents.set(id, { ...step.incident, alert })
     else this.#incidents.delete(id)
 
@@ -133,7 +133,7 @@ export class Alerts {
   }
 
   /** Sends alerts for one-time events, which are never resolved. Their text already names the machine. */
-  async announce(events: readonly Problem[]): Promise<void> {
+  async announce(events: readonly AlertSubject[]): Promise<void> {
     this.#followUrlChange()
     for (const event of events) this.#send(beginAlertFor(this.#deps, event, undefined))
     await this.#flush()
@@ -141,7 +141,7 @@ export class Alerts {
 
   #send(alert: Alert): void {
     const { config, log } = this.#deps
-    if (alert.event === 'begin') log.warn(alert.message)
+    if (alert.event === 'begin' && alert.kind !== 'joined') log.warn(alert.message)
     else log.info(alert.message)
 
     if (config()['alerts.url'] !== '') this.#urlOutbox.add(alert)

@@ -6,16 +6,18 @@ import type { Config } from '../../home/config.ts'
 import type { MachineNames } from '../../node/machines.ts'
 import type { Alert } from '../../node/observer.ts'
 import type { OnlineDeps } from '../../node/online.ts'
-import { forOutside, type Problem } from '../problems/problem.ts'
+import type { Problem } from '../problems/problem.ts'
 
 interface ComposingDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
   config: () => Config
   names: () => MachineNames
 }
 
-export function beginAlertFor(deps: ComposingDeps, problem: Problem, self: PeerId | undefined): Alert {
-  // An alert leaves the machine, so it must not name files or private folders.
-  const { kind, peer, folder, what, mend } = forOutside(problem)
+/** What an alert reports. It leaves the machine, so it must not name files or private folders. */
+export type AlertSubject = Pick<Problem, 'peer' | 'folder' | 'what' | 'mend'> & Pick<Alert, 'kind'>
+
+export function beginAlertFor(deps: ComposingDeps, subject: AlertSubject, self: PeerId | undefined): Alert {
+  const { kind, peer, folder, what, mend } = subject
   const names = deps.names()
   const stamp = newStamp(deps)
 

@@ -51,6 +51,9 @@ export const problemLimits = {
   rotMs: 7 * dayMs,
   /** `status` shows a one-time event, such as a revoked kit, for this long. */
   noticeMs: 7 * dayMs,
+  /** How long the alert about a new machine waits for its name, and how often it checks. */
+  joinNameMs: 10_000,
+  joinNamePollMs: 500,
   /** A disk is reported if, at the recent rate, it will be full within this time. */
   fullSoonMs: 14 * dayMs,
   /**

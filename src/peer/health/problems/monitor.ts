@@ -21,6 +21,7 @@ import { type EvidenceDeps, localEvidence } from './evidence.ts'
 import { ReportExchange } from './exchange.ts'
 import { emptyState, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
 import { type JobEvidence, jobNotices } from './jobs.ts'
+import { Joins } from './joins.ts'
 import { kitEvents } from './kits.ts'
 import { Lapses, type LapsesDeps } from './lapses.ts'
 import { soon as cappedByAlertDelay, problemLimits } from './limits.ts'
@@ -62,6 +63,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #connectedSinceMs: number | undefined
   /** The current `Online`, and the monotonic time of the first step that used it. */
   #started: { online: Online | undefined; atMs: number } | undefined
+  readonly #joins = new WeakMap<Online, Joins>()
   /** The `#signature` at the last save, and the monotonic time of that save. */
   #saved: { signature: string; atMs: number }
 
@@ -114,6 +116,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   wake(): void {
+    // Note who is a member before the peer can admit anybody.
+    const online = this.#deps.online()
+    if (online) this.#joinsOf(online)
+
     this.#timer.stepNow()
     this.#copiesWatch.checkSoon()
     this.alerts.wake()
@@ -287,11 +293,23 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
     // Other members would take the problems that an incomplete list lacks as resolved.
     if (isComplete) this.#shareOwnProblems(problems)
-    if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
+    const eventsDueMs = online ? await this.#announceEvents(online) : Number.POSITIVE_INFINITY
     if (this.#isSaveDue()) await this.#save()
 
     const alertsDueMs = await this.alerts.update(problems, { isComplete, self: online?.components.members.self })
-    return this.#scheduleNextStep({ alertsDueMs, startLeftMs })
+    return this.#scheduleNextStep({ alertsDueMs: Math.min(alertsDueMs, eventsDueMs), startLeftMs })
+  }
+
+  /** Raises one alert for each new event. Returns the delay after which it must be called again. */
+  async #announceEvents(online: Online): Promise<number> {
+    await this.#notices.update(kitEvents(online), this.#deps.clock.nowMs(), (news) => this.alerts.announce(news))
+    return await this.#joinsOf(online).update((news) => this.alerts.announce(news))
+  }
+
+  #joinsOf(online: Online): Joins {
+    const joins = this.#joins.get(online) ?? new Joins(this.#deps, online)
+    this.#joins.set(online, joins)
+    return joins
   }
 
   /** The next step is due at the earliest deadline of the alerts, the start-up period, the absences and the lacks. */

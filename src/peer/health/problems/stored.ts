@@ -1,4 +1,4 @@
-// Stores one value in the `problems` table, and logs errors instead of throwing them: a full disk is exactly when an
+// Stores one value in a table, by default `problems`, and logs errors instead of throwing them: a full disk is exactly when an
 // alert must be sent.
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -11,8 +11,13 @@ export class StoredRow<T> {
   readonly #key: string
   readonly #format: Message<T>
 
-  constructor({ store, log }: { store: { table(name: string): Table }; log: Log }, key: string, format: Message<T>) {
-    this.#table = store.table('problems')
+  constructor(
+    { store, log }: { store: { table(name: string): Table }; log: Log },
+    key: string,
+    format: Message<T>,
+    table = 'problems',
+  ) {
+    this.#table = store.table(table)
     this.#log = log
     this.#key = key
     this.#format = format
