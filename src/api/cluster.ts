@@ -21,7 +21,6 @@ import {
   number,
   object,
   optional,
-  quantity,
   record,
   type TypeOf,
   text,
@@ -107,6 +106,9 @@ const rotatedFields = {
   generation: count('number of times the secret has been replaced'),
   reached: list(text<PeerId>(), 'members that have the new secret'),
   missed: list(text<PeerId>(), 'members that did not answer'),
+  changedOver: optional(
+    flag('roles are on now: earlier invites have ended, and absent machines may return at any time'),
+  ),
   folders: optional(
     list(
       object({
@@ -137,6 +139,36 @@ const roleChanged = object({
 })
 export type RoleChanged = TypeOf<typeof roleChanged>
 
+const secretAdmits = optional(
+  flag("the cluster's secret alone admits a machine, because `cluster.expect` is set and roles are off"),
+)
+
+const knownInvite = object({
+  issuer: text<PeerId>(),
+  role: word(roles),
+  made: text('ISO 8601'),
+})
+export type KnownInvite = TypeOf<typeof knownInvite>
+
+const forgotten = object({
+  peerId: text<PeerId>(),
+  hub: optional(flag('the peer is a hub, not a member')),
+  rotated: optional(rotated),
+  secretAdmits,
+  knew: optional(
+    object(
+      {
+        keys: list(text(), 'names of the access keys that other machines made'),
+        ipnsKeys: list(text(), 'names of IPNS keys'),
+        invites: list(knownInvite, 'the invites without an expiry that it has used, as far as their issuers answer'),
+      },
+      'the secrets that the machine knew, and that its removal does not end; absent if they could not be listed',
+    ),
+  ),
+  unconfirmed,
+})
+export type Forgotten = TypeOf<typeof forgotten>
+
 const inviteResult = object({
   line: text(),
   note: optional(text('where the invite will not work, and how to fix that')),
@@ -151,7 +183,8 @@ const inviteResult = object({
   grants: optional(
     list(text(), 'with the option `folders`: the names of the private folders that the invite gives access to'),
   ),
-  expires: optional(text('with the option `folders`: when the invite expires, ISO 8601')),
+  expires: optional(text('when the invite expires, ISO 8601; absent if it never does')),
+  secretAdmits,
   rotated: optional(rotated),
   folders: optional(
     list(
@@ -236,7 +269,7 @@ export const clusterOperations = {
     allows: 'manage',
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
     options: { acceptLoss: optional(flag('forget the member even if it is the only reader of a private folder')) },
-    result: object({ peerId: text<PeerId>(), hub: optional(flag('the peer is a hub, not a member')), unconfirmed }),
+    result: forgotten,
   }),
   recover: operation({
     path: 'recover',
@@ -260,9 +293,10 @@ export const clusterOperations = {
       role: optional(
         word(roles, 'role of the invited machine; default: admin for a new machine, and its present role for a member'),
       ),
-      expiresMs: optional(
-        quantity('future', 'expiry time, milliseconds since 1970; default: never, or in two days with `folders`'),
-      ),
+      expiresMs: optional({
+        ...either([count(), word(['never'])], 'expiry time, milliseconds since 1970, or `never`; default: in two days'),
+        'x-text': 'future',
+      }),
       once: optional(flag('admit only one machine')),
       zone: optional(
         text('where the invited machine is located, such as the name of another house; default: it keeps its zone'),

@@ -141,6 +141,9 @@ export const peerStatus = object({
   members: optional(count('cluster members, including this peer and excluding those that left')),
   membersAlive: optional(count()),
   membersAway: optional(list(text<PeerId>(), 'the members that do not count as alive')),
+  notChangedOver: optional(
+    list(text<PeerId>(), 'members and hubs that have not been seen with a newer secret since roles were turned on'),
+  ),
   leaving: optional(flag('a leave has begun and has not finished')),
   leaveCancelled: optional(flag('the last start has cancelled an unfinished leave')),
   short: optional(

@@ -19,7 +19,7 @@ test('the tutorial works as written', { timeout: 400_000 }, async () => {
       await shell.leaveRunning(machine, command, patterns[0] ?? /is ready/)
       continue
     }
-    const { code, stdout, stderr } = await shell.type(machine, command.replace('potluck1-…', invite))
+    const { code, stdout, stderr } = await shell.type(machine, command.replace('potluck2-…', invite))
     const said = `${machine}$ ${command}\n${stdout}${stderr}`
     assert.equal(code, 0, said)
     for (const pattern of patterns) assert.match(stdout, pattern, said)

@@ -1,5 +1,5 @@
 // Runs every command line of the documentation, each page from top to bottom as a reader would, in one cluster of real
-// peers. Placeholders (CID, `potluck1-…`, an address) are replaced by real values, and the files that a page mentions
+// peers. Placeholders (CID, `potluck2-…`, an address) are replaced by real values, and the files that a page mentions
 // are provided. A new page is included automatically; any extra setup that it needs belongs here.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
@@ -48,7 +48,7 @@ function linesOf(page: string): Line[] {
 /** Who types it: the first machine, unless the page says otherwise. */
 function machineOf({ text, comment, block }: Line): string {
   if (/rented machine/.test(comment) || /start --hub/.test(text)) return 'hub'
-  if (/potluck join potluck1-/.test(block)) return 'attic'
+  if (/potluck join potluck2-/.test(block)) return 'attic'
   if (/departing machine|second machine/.test(comment)) return 'attic'
   if (/folder recover/.test(text)) return 'new'
   if (/^potluck service/.test(text)) return 'server'
@@ -65,7 +65,7 @@ async function real(machine: string, text: string): Promise<string> {
   const { api, gateway } = running.has(machine) ? await shell.addresses(machine) : { api: '', gateway: '' }
   return text
     .replace(/\bCID\b/g, known.cid)
-    .replace(/potluck1-…/g, known.invite)
+    .replace(/potluck2-…/g, known.invite)
     .replace(/potluckkey1-…(.*--from) \S+/, `${known.key}$1 ${known.holder}`)
     .replace(/\btablet\b/, 'attic')
     .replace(/potluckhub1-…/g, known.hubInvite)

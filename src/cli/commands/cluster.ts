@@ -8,11 +8,8 @@ import type { Invited, InviteOptions, Rotated } from '../../api/cluster.ts'
 import type { ListedFolder } from '../../api/folders.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { untilGap } from '../../core/inconclusive.ts'
-import type { Role } from '../../core/rights.ts'
 import { formatTime } from '../../core/units.ts'
-import { NodeError } from '../../peer/home/errors.ts'
 import { parseRole } from '../../peer/home/parse-role.ts'
-import { isInteractive } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
@@ -55,7 +52,7 @@ export const registerCluster: Register = (parent) => {
 const registerInvite: Register = (parent) =>
   define(parent, {
     name: 'invite',
-    summary: 'print an invite for another machine; without --role, anyone who has it can read and change everything',
+    summary: 'print an invite for other machines; without --role, they can read and change everything',
     flags: [
       [
         '--folders <names>',
@@ -66,7 +63,7 @@ const registerInvite: Register = (parent) =>
       ['--convert', 'with --friend: make all plain folders private without asking; this cannot be undone'],
       ['--rendezvous <nodes>', 'with --friend: set the rendezvous without asking: off, public or HOST:PORT,...'],
       ['--role <role>', 'admin (default for a new machine), member, or storage, which keeps only encrypted data'],
-      ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never, or 2d with --folders)'],
+      ['--expires <time>', 'expire after a duration, on a date, or never (default: 2d)'],
       ['--once', 'admit only one machine'],
       ['--zone <name>', 'location of the new machine, such as the name of another house'],
       ['--hub', 'invite a hub, which can connect and relay but cannot read content'],
@@ -76,7 +73,7 @@ const registerInvite: Register = (parent) =>
       'potluck invite --folders photos,papers',
       'potluck invite --friend cabin',
       'ssh laptop potluck join "$(potluck invite)"',
-      'potluck invite --role storage --zone cabin --expires 2d --once',
+      'potluck invite --role storage --zone cabin --expires 1h --once',
       'potluck invite --hub',
     ],
     action: onPeer((on, _args, flags) => invite(on, flags)),
@@ -85,7 +82,8 @@ const registerInvite: Register = (parent) =>
 async function invite({ peer, output, signal }: OnPeer, flags: Record<string, unknown>): Promise<void> {
   const hub = flags.hub === true
   const role = flags.role === undefined ? undefined : parseRole(flags.role)
-  const terms = { role, expiresMs: expiresFlag(output, flags.expires), once: flags.once ? true : undefined }
+  const expiresMs = flags.expires === undefined ? undefined : (expiresFlag(output, flags.expires) ?? ('never' as const))
+  const terms = { role, expiresMs, once: flags.once ? true : undefined }
   const zone = flags.zone as string | undefined
   const { friend, convert, rendezvous } = flags as InviteOptions
   const folders = foldersFlag(flags.folders as string[] | undefined)
@@ -98,34 +96,13 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
   // terminal.
   const asksForFolders = !folders && !hub && role !== 'storage'
   const offeredFolders = asksForFolders ? await grantableFolders({ peer, output, signal }) : []
-  if (offeredFolders.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
   const chosenFolders = await choosePrivate(offeredFolders, 'the new machine', signal)
 
   const grantedFolders = chosenFolders.length > 0 ? chosenFolders : folders
   const invited = await peer.invite({ signal, hub, zone, ...terms, folders: grantedFolders })
-  requireApplied(invited, { ...terms, folders, zone })
 
   await output.result(invited, invited.line)
   sayInviteNotes(output, invited, { hub, role, zone, once: terms.once, wereFoldersOffered: offeredFolders.length > 0 })
-}
-
-/**
- * Throws PEER_OUTDATED if the invite lacks what the flags asked for. A running peer of an older version ignores these
- * options, and returns an unrestricted invite with the secret.
- */
-function requireApplied(
-  invited: Invited,
-  { folders, role, expiresMs, once, zone }: Pick<InviteOptions, 'folders' | 'role' | 'expiresMs' | 'once' | 'zone'>,
-): void {
-  const asksForRestriction = [folders, role, expiresMs, once].some((option) => option !== undefined)
-  if (asksForRestriction && !invited.role)
-    throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
-
-  if (zone !== undefined && invited.zone === undefined)
-    throw new NodeError(
-      'PEER_OUTDATED',
-      'the running peer cannot put a zone in an invite; restart it with this release',
-    )
 }
 
 function sayInviteNotes(
@@ -138,7 +115,7 @@ function sayInviteNotes(
   // The next step comes first, since it is all that most users need.
   const grantsFolders = invited.grants !== undefined
   const admitsOne = once ?? grantsFolders
-  const warning = hub ? 'the invite lets a machine connect and relay' : warningOf(invited.role, admitsOne)
+  const warning = hub ? 'the invite lets a machine connect and relay' : warningOf(invited, admitsOne)
   const orSetup = hub ? '' : `'${commands.setupWithInvite()}' or `
   output.say(`run ${orSetup}'${commands.join('INVITE')}' on the other machine; ${warning}`)
 
@@ -177,14 +154,7 @@ async function grantableFolders({ peer, output, signal }: OnPeer): Promise<Liste
   return all.filter((folder) => folder.private && !folder.readOnly)
 }
 
-async function warnOfRoles({ peer, output, signal }: OnPeer): Promise<void> {
-  const members = await Array.fromAsync(peer.members({ signal }))
-  if (members.some(({ role }) => role)) return
-
-  output.warn('an invite that grants a folder turns roles on permanently, which invalidates earlier invites')
-}
-
-function grantsText({ grants, expires }: Invited): string {
+function grantsText({ grants }: Invited): string {
   if (!grants)
     return `the invite grants no private folder; for another laptop of yours, use '${commands.inviteAllFolders()}'`
 
@@ -192,14 +162,16 @@ function grantsText({ grants, expires }: Invited): string {
     grants.length > 0
       ? `access to ${grants.join(', ')}`
       : 'no private folder, because this machine has write access to none'
-  return oneLine(`the invite grants ${what}, and expires at ${expires}`)
+  return oneLine(`the invite grants ${what}`)
 }
 
-function warningOf(role: Role | undefined, once: boolean | undefined): string {
-  if (!role) return 'keep the invite secret: it gives access to the whole cluster'
+function warningOf({ role, expires }: Invited, once: boolean | undefined): string {
+  if (!role)
+    return `keep the invite secret: it contains the cluster's secret, which still admits any machine as admin until '${commands.rotate()}'`
 
   const whom = once ? 'one machine' : 'any number of machines'
-  return `keep the invite secret: it admits ${whom} as ${role}, and works only while this machine is running`
+  const end = expires ? `until ${expires}` : `until '${commands.rotate()}'`
+  return `keep the invite secret: it admits ${whom} as ${role} ${end}, and this machine must be online when it is used`
 }
 
 const registerRotate: Register = (parent) =>

@@ -21,7 +21,7 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
   const answers = await askFor(on, given)
 
   const invited = await peer.invite({ ...given, ...answers, signal, onProgress: output.progress })
-  const { folders = [], withoutRendezvous = [], rotated, note } = invited
+  const { folders = [], withoutRendezvous = [], rotated, note, expires } = invited
   await output.result(invited, invited.line)
 
   if (rotated) sayRotated(output, rotated)
@@ -37,7 +37,7 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
   }
 
   output.say(
-    `your friend runs '${commands.setupWithInvite()}' while this machine is on; send the invite privately: it admits one machine`,
+    `your friend runs '${commands.setupWithInvite()}' while this machine is on; send the invite privately: it admits one machine${expires ? ` until ${expires}` : ''}`,
   )
   output.say(
     `after that, print a recovery kit with '${commands.kitCreate()}', so that you can restore from your friend's machine`,

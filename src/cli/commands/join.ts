@@ -21,7 +21,7 @@ export const registerJoin: Register = (parent) =>
       ['--dry-run', 'do not join; show which data on this machine the members of another cluster could read'],
       ['--yes', "do not ask before the members get this machine's data"],
     ],
-    examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
+    examples: ['potluck join potluck2-…', 'potluck join potluck2-… && potluck start', 'potluck join - < mail.txt'],
     async action(context, words, flags) {
       const { output, signal } = context
       const { line, isHub, hasRendezvous } = await readInvite(words, context)

@@ -2,7 +2,7 @@
 // All need a running peer.
 
 import * as commands from '../../advice/commands.ts'
-import type { Left, MemberInfo, RoleChanged } from '../../api/cluster.ts'
+import type { Forgotten, Left, MemberInfo, RoleChanged } from '../../api/cluster.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { spanText } from '../../peer/health/problems/problem.ts'
@@ -37,7 +37,7 @@ export const registerMembers: Register = (parent) => {
   define(parent, {
     name: 'forget',
     args: '<peer>',
-    summary: 'remove a permanently lost member, which can rejoin only as a new peer; or stop dialing a hub',
+    summary: 'remove a permanently lost member, which needs a new invite to return; or stop dialing a hub',
     flags: [['--accept-loss', 'proceed even if that machine is the only reader of a private folder']],
     examples: ['potluck forget laptop', 'potluck forget 12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
@@ -47,9 +47,8 @@ export const registerMembers: Register = (parent) => {
       if (forgotten.hub)
         return output.say('this machine no longer keeps dialing that hub; other machines that know it still do')
 
-      output.say(
-        `the forgotten machine still has the cluster's secret, or as a storage machine its network key: '${commands.rotateExclude('PEER')}' excludes it`,
-      )
+      if (forgotten.rotated) sayRotated(output, forgotten.rotated)
+      for (const line of knowledgeLines(forgotten)) output.say(oneLine(line))
       output.say(
         'if that machine could read private folders, the recovery keys that it printed do not open later changes',
       )
@@ -64,6 +63,27 @@ export const registerMembers: Register = (parent) => {
       sayUnconfirmed(output, forgotten, 'accept that machine and its access keys')
     }),
   })
+}
+
+/** What a forgotten machine can still use, and how to end each. */
+function knowledgeLines({ peerId, secretAdmits, knew }: Forgotten): string[] {
+  const exclude = commands.rotateExclude(peerId)
+  const lines = [
+    secretAdmits
+      ? `that machine has the cluster's secret, which still admits any machine as admin; '${exclude}' replaces it`
+      : `that machine needs a new invite to return; if it was stolen, also run '${exclude}', which ends its connections`,
+  ]
+  if (!knew) return [...lines, `its keys could not be listed; it knew those in '${commands.keyLs()}'`]
+
+  const { keys, ipnsKeys, invites } = knew
+  if (keys.length > 0) lines.push(`it knew these access keys: ${keys.join(', ')}; '${commands.keyRm('NAME')}' ends one`)
+  if (ipnsKeys.length > 0) lines.push(`it knew these IPNS keys, and can publish with them: ${ipnsKeys.join(', ')}`)
+  for (const { issuer, role, made } of invites)
+    lines.push(
+      `it knew the lasting invite for the role ${role} that ${issuer} made at ${made}; '${commands.rotate()}' ends it`,
+    )
+
+  return lines
 }
 
 const registerLeave: Register = (parent) =>
@@ -131,7 +151,7 @@ const registerRole: Register = (parent) =>
 function demotionWarnings({ role, previous }: RoleChanged): string[] {
   if (role === previous || role === 'admin' || previous === 'storage') return []
 
-  const invites = `reusable invites that the machine knows still work until you run '${commands.rotate()}'`
+  const invites = `reusable invites that the machine knows still work until they expire or you run '${commands.rotate()}'`
   if (role === 'member') return [invites]
   return [
     'that machine keeps the files and keys that it already had; recovery keys that it printed do not open later changes',
@@ -164,8 +184,8 @@ const livenessTexts = { alive: 'here', suspect: 'does not answer', dead: 'away' 
 /** For example, `attic, away, zone cellar, gives 100 GB, admin, presence always, last seen 3 h ago`. */
 function line(member: MemberInfo): string {
   const { peerId, self, role, state, liveness, zone } = member
-  if (zone === '') return `${peerId}, ${role}, has never connected`
   if (state === 'left') return `${peerId}, has left${troubleLine(member)}`
+  if (zone === '') return `${peerId}, ${role}, has never connected`
 
   const parts = [peerId, self ? 'this machine' : livenessTexts[liveness]]
   if (role) parts.push(role)

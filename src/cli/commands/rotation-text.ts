@@ -4,9 +4,20 @@ import { times } from '../../core/times.ts'
 import type { Output } from '../output.ts'
 
 /** Reports a rotation that was a part of another command. */
-export function sayRotated(output: Pick<Output, 'say'>, { missed }: Rotated): void {
-  output.say("the cluster has a new secret; earlier invites that start with 'potluck1-' no longer work")
-  if (missed.length > 0) output.say(missedHint(missed))
+export function sayRotated(output: Pick<Output, 'say'>, { changedOver, reached, missed }: Rotated): void {
+  if (!changedOver) {
+    output.say('the cluster has a new secret')
+    if (missed.length > 0) output.say(missedHint(missed))
+    return
+  }
+
+  // A machine that is alone has most likely never printed an invite.
+  const isAlone = reached.length + missed.length === 0
+  const ended = isAlone
+    ? 'earlier invites, if an older potluck has printed any here, no longer work'
+    : 'the cluster has a new secret, and its earlier invites no longer work'
+  output.say(ended)
+  if (missed.length > 0) output.say(`did not answer: ${missed.join(' ')}; they get the new secret whenever they return`)
 }
 
 /** `invite` is the command that readmits the `missed` members. Pass it only if the old secret no longer works. */

@@ -26,7 +26,7 @@ export const registerSetup: Register = (parent) =>
     examples: [
       'potluck setup',
       'potluck setup --presence sometimes --share ~/photos',
-      'potluck setup --invite potluck1-… --presence always --disk /mnt/data --alerts https://ntfy.sh/TOPIC',
+      'potluck setup --invite potluck2-… --presence always --disk /mnt/data --alerts https://ntfy.sh/TOPIC',
     ],
     action: async (context, _args, flags) => (await import('./setup-steps.ts')).setUp(context, flags),
   })

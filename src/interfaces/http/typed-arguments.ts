@@ -6,6 +6,7 @@ import { normalizeValue } from '../../core/input/text.ts'
 import { durationWarning } from '../../core/input/warnings.ts'
 import { parseSize, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { faultOf } from '../../peer/http-client/check.ts'
 
 /** Returns `args` with the text in each `quantity` field converted to a number. Throws REQUEST_INVALID. */
 export function readQuantities(
@@ -21,6 +22,8 @@ export function readQuantities(
     const kind = field['x-text']
     const text = converted[name]
     if (kind === undefined || typeof text !== 'string') continue
+    // A field may also take a word of its own, such as `never`.
+    if (faultOf(field, text, name) === undefined) continue
 
     try {
       const value = kind === 'size' ? parseSize(text) : readTime(text, kind as Direction | 'duration', nowMs)

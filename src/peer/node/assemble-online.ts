@@ -13,6 +13,7 @@ import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
 import { componentPorts, folderPorts, spacePorts } from './component-ports.ts'
 import { changeParts, componentSettings } from './component-settings.ts'
+import { hasLeft } from './departure.ts'
 import { openFolders } from './folders.ts'
 import { KnownHubs } from './known-hubs.ts'
 import { MachineNameSync } from './machines.ts'
@@ -56,8 +57,10 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   // The cluster's secret, and the other machines.
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => members.noteDuplicate(place)))
-  const secrets = await openClusterSecrets({ home, host, components, table, clock, random, log }, config, scope)
   const knownHubs = scope.use(new KnownHubs({ host, members, table, log }, config))
+  const isPlanned = (): boolean => inForce['cluster.expect'] > 0 && !hasLeft(store)
+  const secretsDeps = { home, host, components, knownHubs, isPlanned, table, clock, random, log }
+  const secrets = await openClusterSecrets(secretsDeps, config, scope)
   const machines = scope.use(new MachineNameSync({ members, ledger, records, vault, table }, config))
   records.votes.useNames(machines.names)
 

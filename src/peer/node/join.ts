@@ -277,7 +277,8 @@ async function redeemAsSelfOrSuccessor(
   await requireNoLoss({ isSame: seemsSame, becomesStorage: roleInvite.role === 'storage' })
 
   const successor = successorOf(currentIdentity, roleInvite)
-  const redeemed = await redeem(deps, roleInvite, { ...options, identity: successor })
+  const former = peerIdOf(currentIdentity)
+  const redeemed = await redeem(deps, roleInvite, { ...options, identity: successor, former })
   if (!redeemed) throw refused('forgotten')
 
   return { identity: successor, redeemed }

@@ -11,6 +11,7 @@ import { sentenceOfTrouble } from '../../network/members/problems.ts'
 import type { Components } from './assemble.ts'
 import { nodeTimes } from './limits.ts'
 import type { MachineNames } from './machines.ts'
+import { leftMachines } from './membership.ts'
 
 type ListingDeps = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault'>
 
@@ -52,7 +53,14 @@ export async function memberInfos(
     ...roleOf(peerId),
     addresses: [],
   }))
-  return [...memberEntries, ...neverConnectedEntries]
+  const leftEntries = leftMachines(components).map((peerId) => ({
+    peerId,
+    name: names.get(peerId),
+    ...neverSeen,
+    state: 'left' as const,
+    addresses: [],
+  }))
+  return [...memberEntries, ...neverConnectedEntries, ...leftEntries]
 }
 
 const minuteMs = 60_000

@@ -1,6 +1,7 @@
 // Removes other machines from a cluster: forgets a lost member, or replaces the cluster secret, which also locks out
 // the machines that are excluded. The ledger is the signed history of roles.
 import * as commands from '../../advice/commands.ts'
+import type { Forgotten } from '../../api/cluster.ts'
 import type { Peer } from '../../api/operations.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -36,12 +37,17 @@ async function waitUntilProbed(
   while (isInDoubt() && clock.monotonicMs() < untilMs) await sleep(clock, probeWait.pollMs, signal)
 }
 
-/** Throws REQUEST_INVALID for this peer itself or a live member, REF_NOT_FOUND for a non-member, and ROLE_REFUSED. */
+export type ForgetOptions = Abortable & { acceptLoss?: boolean | undefined }
+
+/**
+ * Turns roles on if they are off, because the machine could otherwise return, and invite others, with its secret.
+ * Throws REQUEST_INVALID for this peer itself or a live member, REF_NOT_FOUND for a non-member, and ROLE_REFUSED.
+ */
 export async function forgetMember(
-  { components, machines, folders, host, log }: Online,
+  { components, machines, folders, host, access, log }: Online,
   given: string,
-  { signal, acceptLoss, clock }: Abortable & { clock: Clock; acceptLoss?: boolean | undefined },
-): ReturnType<Peer['forget']> {
+  { signal, acceptLoss, clock }: ForgetOptions & { clock: Clock },
+): Promise<Forgotten> {
   const { members } = components
   const peer = admittedNamed(components, machines.names, given)
   await waitUntilProbed({ components, host }, peer, { clock, signal })
@@ -59,9 +65,16 @@ export async function forgetMember(
     )
 
   if (acceptLoss !== true) await requireMayBeForgotten({ ledger: components.ledger, folders }, peer, { signal })
-  await abortable(members.forget(peer), signal)
 
-  return { peerId: peer, unconfirmed: await confirmRights({ components, log }, { clock, signal }) }
+  if (!access || access.admitsBySecret()) {
+    await abortable(members.forget(peer), signal)
+    const unconfirmed = await confirmRights({ components, log }, { clock, signal })
+    return { peerId: peer, secretAdmits: true, unconfirmed }
+  }
+
+  const rotated = await abortable(access.roles.forget(peer, { signal }), signal)
+  const unconfirmed = await confirmRights({ components, log }, { clock, missed: rotated?.missed, signal })
+  return { peerId: peer, ...(rotated && { rotated }), unconfirmed }
 }
 
 /** Replaces the secret and forgets the excluded machines. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */

@@ -104,6 +104,14 @@ export function isRenewal({ members }: Components, addresses: readonly string[])
   )
 }
 
+/** The machines that have left a cluster with roles. Its list of members omits them. */
+export function leftMachines({ members, ledger }: Pick<Components, 'members' | 'ledger'>): PeerId[] {
+  const hasLeft = (peer: PeerId): boolean => ledger.standingOf(peer) === 'left' && !members.isForgotten(peer)
+  const named = [...(ledger.state.machines?.keys() ?? [])]
+
+  return named.filter((peer) => hasLeft(peer) && !members.member(peer))
+}
+
 /** True for a machine that was invited, and has not reached any other yet, or fewer than it expects. */
 export function hasMetNobody({ members, records }: Pick<Components, 'members' | 'records'>): boolean {
   if (records.formation.isWaiting) return true

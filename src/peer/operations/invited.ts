@@ -1,5 +1,6 @@
-// Creates invites. A plain invite contains a secret of the cluster. A role invite has terms, such as a role or
-// an expiry, which this machine issues and checks. A hub is a reachable peer through which others connect.
+// Creates invites. A role invite is a token with terms, such as a role and an expiry, which this machine checks. Only
+// the invites for hubs and for servers that share a secret file contain a key instead. A hub is a reachable peer through
+// which others connect.
 
 import * as commands from '../../advice/commands.ts'
 import type { Invited, InviteOptions } from '../../api/cluster.ts'
@@ -8,7 +9,6 @@ import { isRendezvous } from '../../core/rendezvous.ts'
 import { timeOf } from '../../core/units.ts'
 import type { Host } from '../../network/p2p/host.ts'
 import { furtherAddresses } from '../../network/p2p/secrets/invite-addresses.ts'
-import { rotationOf } from '../../network/p2p/secrets/rotation-message.ts'
 import { inviteLine } from '../../network/p2p/secrets/secrets.ts'
 import { parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
@@ -26,21 +26,19 @@ type Inviter = Pick<Online, 'components' | 'access' | 'folders'> & {
 
 /**
  * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a forgotten machine, whose invite would lead to no other
- * member. For a role invite also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
+ * member. Also REQUEST_INVALID, ROLE_REFUSED, and QUORUM_UNAVAILABLE until this machine has met its cluster.
  */
 export async function invitation(inviter: Inviter, options: InviteOptions, clock: Clock): Promise<Invited> {
   const { host, components, access } = inviter
-  const { members, ledger } = components
+  const { members } = components
   const { hub = false } = options
 
   // Check that this machine can invite.
   requireMayGrant(options)
-  const { once, expiresMs } = validityOf(options, clock)
   // On a forgotten machine, `requireMember` throws the error that explains its state.
   if (members.standing === 'forgotten') requireMember(components)
 
-  const secrets = host.secrets()
-  if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invite: anybody may connect')
+  if (!host.secrets()) throw new NodeError('CONFIG_INVALID', 'an open network needs no invite: anybody may connect')
 
   // Gather what both kinds of invite contain.
   const { addresses, further, advice } = addressesToOffer(inviter, { hub })
@@ -48,19 +46,24 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
   const warning = zone && zoneWarning(zone, members.members())
   const notes = { ...advice, ...(zone !== undefined && { zone }), ...(warning && { warning }) }
 
-  const hasTerms = options.role !== undefined || expiresMs !== undefined || once
+  const hasTerms = asksForTerms(options)
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
 
-  // A cluster with roles invites members only by role invite. If this machine has lost its ledger of roles, the secret
-  // still shows that they are in use.
-  const usesRoles = ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
-  const needsRoleInvite = !hub && (hasTerms || usesRoles)
-
   // Without `access`, as on a hub, this machine cannot issue role invites.
-  if (!needsRoleInvite || !access) return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...notes }
+  const keyLine = (): string => inviteLine(host.secrets()!, { hub, addresses, further, zone })
+  if (!access) return { line: keyLine(), ...notes }
+  if (access.admitsBySecret() && !hasTerms) return { line: keyLine(), ...notes, ...(!hub && { secretAdmits: true }) }
+
+  // Turn roles on first. Otherwise the next invite would replace the key before the hub has used it.
+  if (hub) {
+    const rotated = await access.roles.enable({ signal: options.signal })
+    return { line: keyLine(), ...notes, ...(rotated && { rotated }) }
+  }
 
   const role = parseRole(options.role ?? 'admin')
+  const once = options.once ?? options.folders !== undefined
+  const expiresMs = expiryOf(options, clock)
   if (expiresMs !== undefined) requireFutureExpiry(expiresMs, clock)
   requireAddress(addresses)
 
@@ -70,14 +73,16 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
   return { line, ...notes, ...issued }
 }
 
-/** An invite that grants folders can be used only once, and expires soon unless an expiry is given. */
-function validityOf(options: InviteOptions, clock: Clock): { once: boolean; expiresMs: number | undefined } {
-  const { folders, once } = options
-  // A request in JSON may have null here.
-  const expiresMs = options.expiresMs ?? undefined
-  if (folders === undefined) return { once: once ?? false, expiresMs }
+/** Whether the caller wants a restriction that only a role invite can have. */
+function asksForTerms({ role, expiresMs, once, folders }: InviteOptions): boolean {
+  return role !== undefined || Number.isFinite(expiresMs) || once === true || folders !== undefined
+}
 
-  return { once: true, expiresMs: expiresMs ?? Math.round(clock.nowMs()) + roleInviteLimits.grantingMs }
+/** Undefined for a lasting invite. */
+function expiryOf({ expiresMs }: InviteOptions, clock: Clock): number | undefined {
+  if (expiresMs === 'never' || expiresMs === Number.POSITIVE_INFINITY) return undefined
+
+  return expiresMs ?? Math.round(clock.nowMs()) + roleInviteLimits.lifetimeMs
 }
 
 /** This machine's `addresses`, the `further` ones of other members, and advice on where they work. */
@@ -106,8 +111,9 @@ async function issueRoleInvite(
   const folderIds = granted?.map(({ id }) => id)
   const { line, rotated } = await access.roleInvites.issue({ ...terms, folders: folderIds }, { signal })
 
-  const grants = granted && { grants: granted.map(({ name }) => name), expires: timeOf(terms.expiresMs!) }
-  return { line, role: terms.role, ...grants, ...(rotated && { rotated }) }
+  const grants = granted && { grants: granted.map(({ name }) => name) }
+  const expiry = terms.expiresMs === undefined ? undefined : { expires: timeOf(terms.expiresMs) }
+  return { line, role: terms.role, ...grants, ...expiry, ...(rotated && { rotated }) }
 }
 
 function otherLiveMembers(members: Inviter['components']['members']) {

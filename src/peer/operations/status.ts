@@ -1,9 +1,11 @@
 // Collects the report of `status`: a peer's addresses, members, problems, transferred bytes and background work.
 
+import * as inviteAdvice from '../../advice/invites.ts'
 import type { PeerConnection } from '../../api/cluster.ts'
 import type { Status } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Trouble } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { sentenceOfTrouble } from '../../network/members/problems.ts'
 import type { Monitor } from '../health/problems/monitor.ts'
 import { infoOf } from '../health/problems/problem.ts'
@@ -67,7 +69,9 @@ async function onlineStatus(
 
   const safetyFacts = await monitor.safety(online, options)
   const problems = await monitor.list(options)
-  const notices = [...monitor.notices(), ...olderMemberNotices(online)].map(sentenceOfTrouble)
+  const notChangedOver = online.rotations?.awaited() ?? []
+  const memberNotices = [...olderMemberNotices(online), ...changeoverNotices(online, notChangedOver)]
+  const notices = [...monitor.notices(), ...memberNotices].map(sentenceOfTrouble)
   notices.push(...stoppedNotes(online.folders?.all() ?? []))
 
   const { verdictFields, troubles } = verdictOf(online, safetyFacts, problems)
@@ -99,6 +103,7 @@ async function onlineStatus(
     members: members.length,
     membersAlive: members.length - away.length,
     membersAway: away.map(({ peer }) => peer),
+    ...(notChangedOver.length > 0 && { notChangedOver }),
 
     records: keys,
     hints,
@@ -112,6 +117,20 @@ async function onlineStatus(
     workers: workerStatuses(online),
     uptimeSeconds: Math.round(uptimeMs / 1000),
   }
+}
+
+function changeoverNotices({ components, machines }: Online, awaited: readonly PeerId[]): Trouble[] {
+  if (awaited.length === 0) return []
+
+  const isHub = (peer: PeerId): boolean => components.ledger.standingOf(peer) === undefined
+  const names = awaited.map((peer) => (isHub(peer) ? `the hub ${peer}` : (machines.names.get(peer) ?? peer)))
+  const hubAdvice = awaited.some(isHub) ? `; if a hub is online and stays listed, ${inviteAdvice.renewHub}` : ''
+  return [
+    {
+      what: `not seen with the cluster's new secret yet: ${names.join(', ')}`,
+      mend: `a machine gets it whenever it returns${hubAdvice}`,
+    },
+  ]
 }
 
 function olderMemberNotices({ components, machines }: Online): Trouble[] {

@@ -37,7 +37,7 @@ test('a user visits each view, adds a machine, ends a link, and renames this mac
   await page.getByText('laptop added').first().waitFor()
   await open('Machines')
   await page.getByRole('button', { name: 'Add a machine' }).click()
-  assert.match(await page.getByLabel('Command').inputValue(), /^potluck join potluck1-/)
+  assert.match(await page.getByLabel('Command').inputValue(), /^potluck join potluck2-/)
   await page.getByText('Other machines cannot reach this one').waitFor()
   assert.equal(await page.getByText(/forward TCP port/).isVisible(), false)
   await page.getByText('The machine is in another house').click()

@@ -28,8 +28,9 @@ test('a hub joins with a hub invite, stores only the network key, and can only i
   }
   const path = join(directory, 'hub', 'cluster.key')
   const { current } = decodeSecrets(Buffer.from((await readFile(path, 'utf8')).trim(), 'base64url'))
-  const secret = Buffer.from((await readFile(join(directory, 'member', 'cluster.key'), 'utf8')).trim(), 'base64url')
-  assert.equal(secret.byteLength, 32, 'a secret that nobody replaced stays as older homes have it')
+  // A later invite does not replace the key that the hub has been given.
+  await member.invite()
+  const secret = decodeSecrets(await new Home(join(directory, 'member')).readSecret('cluster.key')).current.bytes
   assert.deepEqual([current.kind, Buffer.from(current.bytes)], ['hub', Buffer.from(deriveKeys(secret).networkKey)])
   assert.equal((await stat(path)).mode & 0o777, 0o600)
   await using hub = await open('hub')
@@ -55,7 +56,7 @@ test('a damaged key is reported and not overwritten, and joining with an invite 
   }
   assert.equal(await readFile(join(home, 'cluster.key.previous'), 'utf8'), 'AAAA\n')
   await using joined = await open('damaged')
-  assert.equal((await joined.invite()).line.split('-')[0], 'potluck1')
+  assert.equal((await joined.invite()).line.split('-')[0], 'potluck2')
 })
 
 test('an invite comes with advice if it does not work from everywhere', () => {

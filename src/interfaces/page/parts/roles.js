@@ -16,14 +16,15 @@ export const roleOptions = [
 ]
 
 export const rolesNotice =
-  'This turns on roles for the cluster, permanently. The present machines become admins, the cluster secret is replaced, and earlier invites stop working. Machines that are offline must return within 7 days.'
+  'This turns on roles for the cluster, permanently. The present machines become admins, and earlier invites stop working.'
 
 /** Every machine is an admin while the cluster uses no roles. */
 export function useRole() {
   /** @type {MemberInfo[] | undefined} */
   const members = useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members)
   const role = members?.find(({ self }) => self)?.role
-  return { role: role ?? 'admin', isAdmin: (role ?? 'admin') === 'admin', hasRoles: role !== undefined }
+  const hasNonAdmin = members?.some((member) => member.role !== undefined && member.role !== 'admin') ?? false
+  return { role: role ?? 'admin', isAdmin: (role ?? 'admin') === 'admin', hasRoles: role !== undefined, hasNonAdmin }
 }
 
 /**

@@ -86,7 +86,7 @@ function Invite({ line, note, warning, folders = [], withoutRendezvous = [] }) {
       <a class="button main" href=${to('home', 'kits')}>Print a recovery kit</a>`
 
   return html`
-    <p>Send this invite privately. While this machine is on, your friend runs it in a terminal, or pastes it under “Join a cluster”. It admits one machine.</p>
+    <p>Send this invite privately. While this machine is on, your friend runs it in a terminal, or pastes it under “Join a cluster”. It admits one machine within two days.</p>
     <${Copy} text=${`potluck setup --invite ${line}`} what="Command" />
     ${folders.map(({ name, private: isPrivate, why }) =>
       isPrivate

@@ -7,6 +7,9 @@ import { ask } from '../peer.js'
 /** @typedef {import('../../../api/cluster.ts').Invited} Invited */
 /** @typedef {{ role: string, expiry: string, once: boolean, zone: string, folders: string[] }} Terms */
 
+/** The peer's default. */
+export const usualExpiry = '2 days'
+
 /**
  * Adjusts the chosen terms: a storage machine gets no folders, and an invite that grants folders must expire and admit
  * only one machine.
@@ -15,18 +18,20 @@ import { ask } from '../peer.js'
  */
 export function effectiveTerms(chosen) {
   if (chosen.role === 'storage' || chosen.folders.length === 0) return { ...chosen, folders: [] }
-  return { ...chosen, once: true, expiry: chosen.expiry || '2 days' }
+  return { ...chosen, once: true, expiry: chosen.expiry || usualExpiry }
 }
 
 /**
+ * The usual terms are left to the peer, so that the page makes the same invite as `potluck invite`.
  * @param {Terms} terms
- * @param {boolean} usesRoles
  */
-export function requestOf({ role, expiry, once, zone, folders }, usesRoles) {
+export function requestOf({ role, expiry, once, zone, folders }) {
+  const isUsual = role === 'admin' && expiry === usualExpiry && !once
+
   return {
     zone: zone.trim() || undefined,
     // The peer also accepts text such as '2 days' for `expiresMs`.
-    ...(usesRoles && { role, once, expiresMs: expiry || undefined }),
+    ...(!isUsual && { role, once, expiresMs: expiry || 'never' }),
     ...(folders.length > 0 && { folders }),
   }
 }

@@ -40,10 +40,11 @@ export function Invite({ invite, error, terms: { role, once, expiry }, isChanged
   }
 
   const admitted = once ? 'one machine' : 'any number of machines'
-  const validity = expiry ? `expires in ${expiry}` : 'does not expire'
+  const validity = expiry && !invite?.secretAdmits ? `expires in ${expiry}` : 'does not expire'
   // An invite with a role does not contain the cluster secret, so the new machine must reach this one.
   const needsThisMachine = Boolean(invite?.role)
-  const hasMissedMembers = Boolean(invite?.rotated?.missed.length)
+  const { changedOver, reached = [], missed = [] } = invite?.rotated ?? {}
+  const endsEarlierInvites = changedOver && reached.length + missed.length > 0
 
   return html`
     <ol class="how" ref=${steps}>
@@ -60,7 +61,8 @@ export function Invite({ invite, error, terms: { role, once, expiry }, isChanged
       ${!isChanged && invite?.grants && ` It grants access to ${invite.grants.join(', ')}.`}
       ${' '}Anyone who has it can join, so send it privately. ${needsThisMachine && 'This machine must be running when it is used.'}
     </p>
-    ${hasMissedMembers && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
+    ${endsEarlierInvites && html`<p class="banner">The cluster’s earlier invites no longer work. Its machines are not affected, even those that are offline.</p>`}
+    ${invite?.secretAdmits && html`<p class="banner care">This invite contains the cluster’s secret, because “cluster.expect” is set.</p>`}
     ${isLocalOnly(invite) && isLoopback && html`<p class="banner care">Other machines cannot reach this one. Connect it to a network, or check “Listen addresses” in the settings.</p>`}
   `
 }

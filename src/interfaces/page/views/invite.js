@@ -1,5 +1,5 @@
 // Adding a machine: an invite to copy or scan, and its options. The first invite is created at once. After a change of
-// options, the next one is created only on a click, because creating it may turn on roles for the cluster.
+// options, the next one is created only on a click, because every invite stays valid until it expires.
 
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
@@ -7,10 +7,10 @@ import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { nameOf } from '../parts/members.js'
-import { rolesNotice, useRole } from '../parts/roles.js'
+import { useRole } from '../parts/roles.js'
 import { to } from '../place.js'
 import { FolderGrants, otherHouseOptions, RoleAndExpiry } from './invite-options.js'
-import { effectiveTerms, requestOf, useInvite } from './invite-request.js'
+import { effectiveTerms, requestOf, useInvite, usualExpiry } from './invite-request.js'
 import { Invite, InviteCode } from './invite-steps.js'
 
 /** @typedef {import('./invite-request.js').Terms} Terms */
@@ -18,20 +18,16 @@ import { Invite, InviteCode } from './invite-steps.js'
 
 /** @param {{ onClose: () => void }} props */
 export function InviteDialog({ onClose }) {
-  const { hasRoles } = useRole()
+  const { hasNonAdmin } = useRole()
   const joinedNames = useNewMembers()
 
-  const defaults = hasRoles
-    ? { role: 'member', expiry: '2 days', once: true }
-    : { role: 'admin', expiry: '', once: false }
-  const [chosen, choose] = useState(/** @type {Terms} */ ({ ...defaults, zone: '', folders: [] }))
+  const defaults = hasNonAdmin ? { role: 'member', once: true } : { role: 'admin', once: false }
+  const [chosen, choose] = useState(/** @type {Terms} */ ({ ...defaults, expiry: usualExpiry, zone: '', folders: [] }))
   const change = (/** @type {Partial<Terms>} */ part) => choose({ ...chosen, ...part })
   // `chosen` is what the user has selected, and `terms` is what the invite will have.
   const terms = effectiveTerms(chosen)
-  const worksWithoutRoles = terms.role === 'admin' && terms.expiry === '' && !terms.once
-  const usesRoles = hasRoles || !worksWithoutRoles
 
-  const { created, isChanged, create, turnOnRendezvous } = useInvite(chosen, requestOf(terms, usesRoles))
+  const { created, isChanged, create, turnOnRendezvous } = useInvite(chosen, requestOf(terms))
   const onFolders = (/** @type {string[]} */ folders) => change({ folders })
 
   return html`
@@ -45,7 +41,6 @@ export function InviteDialog({ onClose }) {
         <${RoleAndExpiry} ...${terms} onChange=${change} />
         ${created.invite && !isChanged && html`<${InviteCode} line=${created.invite.line} />`}
       </div>
-      ${usesRoles && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
       ${(isChanged || created.error) && html`<${Act} class="main" run=${create}>Create the invite<//>`}
     <//>
   `

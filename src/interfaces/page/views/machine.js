@@ -119,10 +119,15 @@ const removals = {
   }),
   forget: (member) => ({
     title: `Is ${nameOf(member)} lost for good?`,
-    text: 'If that machine is only offline, do nothing: it catches up when it is back. If you forget it, the other machines replace its copies, and the access keys that it made stop working. A private folder that no other machine can read then opens only with a recovery key or kit.',
+    text: 'If that machine is only offline, do nothing: it catches up when it is back. If you forget it, the other machines replace its copies, and the access keys that it made stop working. It needs a new invite to return. A private folder that no other machine can read then opens only with a recovery key or kit.',
     preview: `forget=${member.peerId}`,
     verb: 'Forget it',
-    run: () => ask('forget', { peer: member.peerId, acceptLoss: true }),
+    run: async () => {
+      const forgotten = await ask('forget', { peer: member.peerId, acceptLoss: true })
+      const message = afterForgetting(forgotten)
+      if (message) sayWrong({ message })
+      return forgotten
+    },
     done: `${nameOf(member)} is forgotten`,
   }),
   exclude: (member) => ({
@@ -133,6 +138,22 @@ const removals = {
     run: () => ask('rotate', { exclude: [member.peerId] }),
     done: `${nameOf(member)} is excluded`,
   }),
+}
+
+/**
+ * What the forgotten machine can still use, and what has changed for the others. Empty if there is nothing to say.
+ * @param {import('../../../api/cluster.ts').Forgotten} forgotten
+ */
+function afterForgetting({ rotated, secretAdmits, knew }) {
+  const { keys = [], ipnsKeys = [], invites = [] } = knew ?? {}
+  const sentences = [
+    rotated?.changedOver && 'Earlier invites no longer work',
+    secretAdmits && 'That machine has the cluster’s secret, which still admits any machine',
+    keys.length > 0 && `It knew these access keys: ${keys.join(', ')}`,
+    ipnsKeys.length > 0 && `It knew these IPNS keys: ${ipnsKeys.join(', ')}`,
+    invites.length > 0 && `It knew ${counted(invites.length, 'lasting invite')}, which 'potluck rotate' ends`,
+  ]
+  return sentences.filter(Boolean).join('. ')
 }
 
 function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {

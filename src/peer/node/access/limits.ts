@@ -2,7 +2,7 @@
 // machine that issued it. The limits of the connection for that are in src/network/p2p/door.
 
 export const roleInviteLimits = {
-  /** The most role invites that an issuer stores. An `invite` without options adds one that lasts until `rotate`. */
+  /** The most role invites that an issuer stores. */
   storedMax: 4_096,
   /**
    * How long a role invite that no longer works is remembered, counted from its expiry or else its creation, so that a
@@ -10,11 +10,11 @@ export const roleInviteLimits = {
    */
   rememberMs: 30 * 86_400_000,
   /**
-   * Default lifetime of a role invite that grants folders: long enough to set up a laptop, and short enough that one
-   * found in an old email has expired.
+   * Default lifetime of a role invite: long enough to set up a laptop, and short enough that one found in an old email
+   * has expired.
    */
-  grantingMs: 2 * 86_400_000,
-  /** A request contains only a token, a PeerId and a signature. */
+  lifetimeMs: 2 * 86_400_000,
+  /** A request contains only a token, two PeerIds and a signature. */
   requestBytesMax: 512,
   /** An answer contains the whole ledger, which is a few kilobytes in most clusters. */
   answerBytesMax: 64 * 1024 * 1024,

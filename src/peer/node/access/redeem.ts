@@ -44,12 +44,12 @@ export function issuerOf({ addresses }: RoleInvite): PeerId {
 
 /**
  * Exchanges a role invite for the cluster's secrets and ledger. Returns undefined, without using up the invite, if the
- * cluster has forgotten this identity. Throws INVITE_REFUSED, JOIN_UNREACHED.
+ * cluster has forgotten this identity. `former` is such an identity, which this one replaces. Throws INVITE_REFUSED, JOIN_UNREACHED.
  */
 export async function redeem(
   deps: RedeemDeps,
   invite: RoleInvite,
-  { identity, ...options }: Abortable & { identity: Uint8Array },
+  { identity, ...options }: Abortable & { identity: Uint8Array; former?: PeerId },
 ): Promise<Redeemed | undefined> {
   await using scope = new Scope()
   const channel = await reachIssuer(deps, invite, scope, options)
@@ -60,13 +60,14 @@ export async function redeem(
 export async function redeemOver(
   channel: Channel,
   invite: RoleInvite,
-  { clock, signer, ...options }: Abortable & { clock: Clock; signer: Signer },
+  { clock, signer, former, ...options }: Abortable & { clock: Clock; signer: Signer; former?: PeerId },
 ): Promise<Redeemed | undefined> {
   const { token } = invite
   const signature = signer.sign(redemptionBytes(issuerOf(invite), token))
 
   const ask = async (signal: AbortSignal): Promise<Uint8Array | undefined> => {
-    await channel.write([frameOf([redeemRequests.encode({ token, peer: signer.self, signature })])], { signal })
+    const request = redeemRequests.encode({ token, peer: signer.self, signature, former })
+    await channel.write([frameOf([request])], { signal })
     const reader = new ByteReader((readOptions) => channel.read(readOptions))
     return await reader.frame(roleInviteLimits.answerBytesMax, { signal })
   }
@@ -83,7 +84,13 @@ export async function redeemOver(
   }
 
   const rotation = openRotation(signer, answer.rotation)
-  const secrets = { ...secretsOf(keyOfRotation(rotation), rotation.generation), rotation: answer.rotation }
+  const { generation } = rotation
+  const secrets = {
+    current: keyOfRotation(rotation),
+    generation,
+    rotation: answer.rotation,
+    previous: answer.previous ?? [],
+  }
   return { secrets, statements: answer.statements }
 }
 
@@ -169,12 +176,13 @@ export function refused(refusal: Refusal): NodeError {
 }
 
 const sentences: Record<Refusal, string> = {
-  unknown: 'the machine at the address in this invite does not recognize the invite',
+  unknown: 'the machine at the address in this invite does not recognize the invite, which may have expired',
   expired: 'this invite has expired',
   used: 'this invite was for one use, and has been used',
   rotated: 'this invite was revoked when the cluster secret was replaced',
   'no admin': 'the machine that issued this invite is no longer an admin',
   forgotten: 'this invite was used by a machine that has been forgotten since',
+  known: 'this invite was used by a machine that has been forgotten since',
   storage: 'this invite grants private folders, which a storage machine must not read',
   full: 'this invite cannot be used, because the cluster has as many members as it can have',
 }

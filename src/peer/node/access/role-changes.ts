@@ -18,11 +18,11 @@ import { NodeError } from '../../home/errors.ts'
 
 export interface RoleChangesDeps {
   ledger: Ledger
-  members: Pick<Members, 'self' | 'formerPeers'>
+  members: Pick<Members, 'self' | 'formerPeers' | 'forget'>
   rotations: Pick<Rotations, 'rotate'>
   secrets: () => Secrets | undefined
-  /** Throws UPGRADE_NEEDED, or QUORUM_UNAVAILABLE if the members are not known yet. */
-  requireUpgraded: (options: Abortable) => Promise<void>
+  /** Throws QUORUM_UNAVAILABLE if the members are not known yet. */
+  requireFormed: () => void
   /** The table of members. */
   table: Table
 }
@@ -43,9 +43,21 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     this.#stopListening = deps.ledger.onChange(() => this.wake())
   }
 
-  /** Enables roles if necessary. Returns the rotation, if one was needed. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
+  /** Enables roles if necessary. Returns the rotation, if one was needed. Throws ROLE_REFUSED. */
   enable(options: Abortable = {}): Promise<Rotated | undefined> {
     return this.#inTurn(() => this.#enable(options))
+  }
+
+  /**
+   * Like `enable`, and forgets a member before the secret is replaced, so that it never gets the new one. The ledger
+   * records that, and so overrules whatever the machine does while it does not know.
+   */
+  forget(peer: PeerId, options: Abortable = {}): Promise<Rotated | undefined> {
+    return this.#inTurn(async () => {
+      await this.#found()
+      await this.#deps.members.forget(peer)
+      return await this.#rotateIfNeeded({ ...options, informs: peer })
+    })
   }
 
   /** Like `enable`, then assigns a role. `decide` runs after all earlier changes, and can throw to refuse this one. */
@@ -102,31 +114,33 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
   }
 
   async #enable(options: Abortable): Promise<Rotated | undefined> {
-    const { ledger, members, secrets, requireUpgraded } = this.#deps
-    requireRight(ledger, members.self, 'changeRoles')
-
-    if (!ledger.hasRoles) {
-      const currentSecrets = secrets()
-      // Refuse if the cluster has roles but our ledger has none, e.g. after the catalog was lost. Founding the ledger a
-      // second time would make every machine an admin.
-      if (currentSecrets && rotationOf(currentSecrets)?.roles)
-        throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
-
-      await requireUpgraded(options)
-      await ledger.found()
-    }
-
+    await this.#found()
     return await this.#rotateIfNeeded(options)
   }
 
-  async #rotateIfNeeded(options: Abortable): Promise<Rotated | undefined> {
+  async #found(): Promise<void> {
+    const { ledger, members, secrets, requireFormed } = this.#deps
+    requireRight(ledger, members.self, 'changeRoles')
+    if (ledger.hasRoles) return
+
+    // Refuse if the cluster has roles but our ledger has none, e.g. after the catalog was lost. Founding the ledger a
+    // second time would make every machine an admin.
+    const currentSecrets = secrets()
+    if (currentSecrets && rotationOf(currentSecrets)?.roles)
+      throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
+
+    requireFormed()
+    await ledger.found()
+  }
+
+  async #rotateIfNeeded({ informs, ...options }: Abortable & { informs?: PeerId }): Promise<Rotated | undefined> {
     const { ledger, rotations, secrets, table } = this.#deps
     const currentSecrets = secrets()
     const isDue = table.get(dueRow) !== undefined
     if (!currentSecrets || !this.#isAdmin) return undefined
     if (!isDue && !needsReplacing(ledger, rotationOf(currentSecrets), false)) return undefined
 
-    const rotated = await rotations.rotate({ exclude: [], keepsRoleInvites: true }, options)
+    const rotated = await rotations.rotate({ exclude: [], keepsRoleInvites: true, informs }, options)
     if (isDue) await table.write([{ delete: dueRow }])
 
     return rotated

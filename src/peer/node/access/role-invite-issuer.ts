@@ -26,6 +26,7 @@ import type { Members } from '../../../network/members/members.ts'
 import { forwardedProtocol } from '../../../network/p2p/door/forward.ts'
 import { doorLimits } from '../../../network/p2p/door/limits.ts'
 import type { Host } from '../../../network/p2p/host.ts'
+import { handedToAdmin } from '../../../network/p2p/secrets/changeover.ts'
 import {
   clusterCharacters,
   encodeRoleInvite,
@@ -50,7 +51,14 @@ import {
   redeemRequests,
   redemptionBytes,
 } from './role-invite-messages.ts'
-import { decideRedemption, type IssuedRoleInvite, type IssuerState, type Refusal } from './role-invite-rules.ts'
+import {
+  decideRedemption,
+  endOf,
+  type IssuedRoleInvite,
+  type IssuerState,
+  isKnownBy,
+  type Refusal,
+} from './role-invite-rules.ts'
 import { RoleInviteStore } from './role-invite-store.ts'
 
 export interface RoleInviteIssuerDeps {
@@ -92,7 +100,7 @@ export class RoleInviteIssuer implements AsyncDisposable {
     return issuer
   }
 
-  /** Enables roles if necessary, stores a role invite, and returns its text. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
+  /** Enables roles if necessary, stores a role invite, and returns its text. Throws ROLE_REFUSED. */
   async issue(
     { zone, further, ...terms }: RoleInviteTerms,
     options: Abortable = {},
@@ -111,12 +119,20 @@ export class RoleInviteIssuer implements AsyncDisposable {
       const token = random.bytes(tokenBytes)
       const { generation, current } = this.#secrets
       const issuedMs = this.#state.nowMs
-      await this.#store.put(token, { ...terms, usedBy: undefined, isAssigned: false, issuedMs, generation })
+      const unused = { usedBy: undefined, isAssigned: false, knownBy: [] }
+      await this.#store.put(token, { ...terms, ...unused, issuedMs, generation })
       await this.#serve()
 
       const line = this.#lineOf(token, { zone, further, ...terms }, current)
       return { line, rotated }
     })
+  }
+
+  /** The role invites without an expiry that still work, and that this machine may have. */
+  lastingKnownBy(peer: PeerId): IssuedRoleInvite[] {
+    const state = this.#state
+    const works = (invite: IssuedRoleInvite): boolean => invite.expiresMs === undefined && !endOf(invite, state)
+    return this.#store.all().filter((invite) => works(invite) && isKnownBy(invite, peer))
   }
 
   /** The line that the user passes to the invited machine. */
@@ -145,7 +161,9 @@ export class RoleInviteIssuer implements AsyncDisposable {
   get #state(): IssuerState {
     // The oldest generation whose role invites are valid. Before roles are enabled, no role invite is.
     const ticketsSince = rotationOf(this.#secrets)?.roles?.ticketsSince ?? Number.POSITIVE_INFINITY
-    return { nowMs: Math.max(0, Math.round(this.#deps.clock.nowMs())), ticketsSince }
+    const { clock, members } = this.#deps
+    const isForgotten = (peer: PeerId): boolean => members.isForgotten(peer)
+    return { nowMs: Math.max(0, Math.round(clock.nowMs())), ticketsSince, isForgotten }
   }
 
   async #serve(): Promise<void> {
@@ -171,17 +189,22 @@ export class RoleInviteIssuer implements AsyncDisposable {
     const reader = new ByteReader((options) => channel.read(options))
     const read = (signal: AbortSignal) => reader.frame(roleInviteLimits.requestBytesMax, { signal })
     const request = await withDeadline(clock, times.callMs, 'reading an invite', read)
-    const { token, peer, signature } = redeemRequests.decode(request ?? new Uint8Array(0))
+    const { token, peer, signature, former } = redeemRequests.decode(request ?? new Uint8Array(0))
 
     const isAuthentic =
       this.#store.get(token) && host.signer.verify(peer, redemptionBytes(members.self, token), signature)
-    const answer = isAuthentic ? await this.#inTurn(() => this.#redeem(token, peer, accept)) : refused('unknown')
+    const redeem = (): Promise<RedeemAnswer> => this.#redeem(token, { peer, former }, accept)
+    const answer = isAuthentic ? await this.#inTurn(redeem) : refused('unknown')
 
     await channel.write([frameOf([redeemAnswers.encode(answer)])])
     await channel.close()
   }
 
-  async #redeem(token: Uint8Array, peer: PeerId, accept: () => void): Promise<RedeemAnswer> {
+  async #redeem(
+    token: Uint8Array,
+    { peer, former }: { peer: PeerId; former: PeerId | undefined },
+    accept: () => void,
+  ): Promise<RedeemAnswer> {
     const { ledger, members, roles, log } = this.#deps
     const invite = this.#store.get(token)
     const state = this.#state
@@ -191,7 +214,7 @@ export class RoleInviteIssuer implements AsyncDisposable {
     // The decision is made twice: now, and again when the role is assigned, since the ledger may change in between.
     const decide = () => {
       const standing = members.isForgotten(peer) ? 'forgotten' : ledger.standingOf(peer)
-      return decideRedemption(invite, { peer, standing }, state)
+      return decideRedemption(invite, { peer, standing, former }, state)
     }
     const decision = decide()
     if ('refusal' in decision) return refused(decision.refusal)
@@ -202,19 +225,23 @@ export class RoleInviteIssuer implements AsyncDisposable {
     accept()
 
     // Mark the role invite as used first, so that after a crash only the same machine can retry.
-    if (invite.once) await this.#store.put(token, { ...invite, usedBy: peer })
+    const knownBy = invite.knownBy && [...new Set([...invite.knownBy, peer])]
+    const used = { ...invite, knownBy, usedBy: invite.once ? peer : undefined }
+    await this.#store.put(token, used)
     await roles.assign(peer, () => roleIn(decide()))
 
     // Skip the grants when a completed redemption is retried, since they may have been revoked in the meantime.
     if (invite.folders && !invite.isAssigned) await this.#grant(invite.folders, peer)
-    if (invite.once) await this.#store.put(token, { ...invite, usedBy: peer, isAssigned: true })
+    if (invite.once) await this.#store.put(token, { ...used, isAssigned: true })
 
     // The machine gets no secret if, for example, the last rotation excludes it or it has lost its role meanwhile.
     const rotation = this.#rotationFor(peer)
     if (!rotation) return refused('no admin')
 
     log.info(`${peer} has redeemed an invite, and has the role ${ledger.roleOf(peer)}`)
-    return { kind: 'admitted', rotation, statements: ledger.statements() }
+    const isOtherMember = (other: PeerId): boolean => other !== peer && ledger.roleOf(other) !== undefined
+    const previous = ledger.roleOf(peer) === 'admin' ? handedToAdmin(this.#secrets, isOtherMember) : undefined
+    return { kind: 'admitted', rotation, statements: ledger.statements(), previous }
   }
 
   /** The last rotation's message. A storage machine gets only the network key. Undefined if `peer` may have neither. */

@@ -20,31 +20,55 @@ export interface IssuedRoleInvite {
   usedBy: PeerId | undefined
   /** True once a redemption of a single-use role invite has been completed. */
   isAssigned: boolean
+  /** The machines that have redeemed it. Undefined in role invites of 0.7.0 and earlier, which any machine may know. */
+  knownBy?: readonly PeerId[] | undefined
 }
 
-export const refusals = ['unknown', 'expired', 'used', 'rotated', 'no admin', 'forgotten', 'full', 'storage'] as const
+/** `forgotten` tells the machine to try again with a new identity, and `known` that it needs another invite. */
+export const refusals = [
+  'unknown',
+  'expired',
+  'used',
+  'rotated',
+  'no admin',
+  'forgotten',
+  'known',
+  'full',
+  'storage',
+] as const
 export type Refusal = (typeof refusals)[number]
 
 export interface IssuerState {
   nowMs: number
   /** The oldest generation of the cluster secret whose role invites are still valid. */
   ticketsSince: number
+  isForgotten: (peer: PeerId) => boolean
+}
+
+export function isKnownBy({ knownBy }: IssuedRoleInvite, peer: PeerId): boolean {
+  return knownBy?.includes(peer) ?? true
 }
 
 /** Why no further machine can redeem a role invite; undefined while it is valid. */
-export function endOf(invite: IssuedRoleInvite, { nowMs, ticketsSince }: IssuerState): Refusal | undefined {
+export function endOf(invite: IssuedRoleInvite, issuer: IssuerState): Refusal | undefined {
+  const { nowMs, ticketsSince, isForgotten } = issuer
   if (invite.usedBy !== undefined) return 'used'
   if (nowMs >= (invite.expiresMs ?? Number.POSITIVE_INFINITY)) return 'expired'
-  return invite.generation < ticketsSince ? 'rotated' : undefined
+  if (invite.generation < ticketsSince) return 'rotated'
+
+  // Whoever has a forgotten machine has the invite that it used. A lasting one stays, since servers may depend on it.
+  const isLasting = invite.expiresMs === undefined
+  return !isLasting && invite.knownBy?.some(isForgotten) ? 'known' : undefined
 }
 
 /**
  * Returns the machine's role after the redemption, or a refusal. A role invite never lowers an existing role, and
  * raises it only if the admin chose the invite's role explicitly. A retry never restores a role that was changed since.
+ * `former` is the identity that the machine had before it was forgotten.
  */
 export function decideRedemption(
   invite: IssuedRoleInvite,
-  { peer, standing }: { peer: PeerId; standing: Standing | undefined },
+  { peer, standing, former = peer }: { peer: PeerId; standing: Standing | undefined; former?: PeerId | undefined },
   issuer: IssuerState,
 ): { role: Role } | { refusal: Refusal } {
   const isRetry = invite.usedBy === peer
@@ -52,6 +76,7 @@ export function decideRedemption(
   const endReason = endOf(unusedByPeer, issuer)
   if (endReason) return { refusal: endReason }
 
+  if (issuer.isForgotten(former) && isKnownBy(invite, former)) return { refusal: 'known' }
   if (standing === 'forgotten') return { refusal: isRetry ? 'used' : 'forgotten' }
   if (standing === 'storage' && invite.folders) return { refusal: 'storage' }
 

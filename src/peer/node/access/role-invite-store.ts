@@ -7,6 +7,7 @@ import type { Table } from '../../../core/ports.ts'
 import { roles } from '../../../core/rights.ts'
 import { count, flag, list, map, maybe, message, peerId, text, word } from '../../../core/shapes.ts'
 import { grantsMax } from '../../../network/p2p/secrets/invite.ts'
+import { ledgerLimits } from '../../../network/rights/limits.ts'
 import { NodeError } from '../../home/errors.ts'
 import { roleInviteLimits } from './limits.ts'
 import { endOf, type IssuedRoleInvite, type IssuerState } from './role-invite-rules.ts'
@@ -22,6 +23,8 @@ const roleInviteCodec = message(
     isAssigned: flag,
     namesRole: maybe(flag),
     folders: maybe(list('list of folders', text('id', limits.folderWriterCharactersMax), grantsMax)),
+    // Each of them has a statement in the ledger.
+    knownBy: maybe(list('list of machines', peerId, ledgerLimits.statementsMax)),
   }),
   { refuse: (what) => new NodeError('HOME_INVALID', `a stored invite has ${what}`) },
 )
@@ -40,15 +43,18 @@ export class RoleInviteStore {
     return [...this.#table.range(allRows)].length
   }
 
+  all(): IssuedRoleInvite[] {
+    return Array.from(this.#table.range(allRows), ([, bytes]) => roleInviteCodec.decode(bytes))
+  }
+
   get(token: Uint8Array): IssuedRoleInvite | undefined {
     const bytes = this.#table.get(rowOf(token))
     return bytes && roleInviteCodec.decode(bytes)
   }
 
   put(token: Uint8Array, invite: IssuedRoleInvite): Promise<void> {
-    return this.#table.write([
-      { put: rowOf(token), value: roleInviteCodec.encode({ namesRole: undefined, folders: undefined, ...invite }) },
-    ])
+    const value = roleInviteCodec.encode({ namesRole: undefined, folders: undefined, knownBy: undefined, ...invite })
+    return this.#table.write([{ put: rowOf(token), value }])
   }
 
   /** Deletes used, expired and revoked role invites after `rememberMs`, or at once if `storedMax` are stored. */

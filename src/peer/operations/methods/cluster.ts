@@ -7,9 +7,10 @@ import type { PeerId } from '../../../core/peer.ts'
 import { giveRole } from '../../node/access/give-role.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import { memberInfos } from '../../node/member-infos.ts'
-import { forgetMember } from '../../node/member-removal.ts'
+import type { ForgetOptions } from '../../node/member-removal.ts'
 import { registerKeys } from '../../node/objects.ts'
 import type { PeerParts } from '../assembly/parts.ts'
+import { forget } from '../forgetting.ts'
 import { invitation } from '../invited.ts'
 import { leave } from '../leaving.ts'
 import { inviteFriend, previewFriend } from '../setup/friend.ts'
@@ -20,7 +21,6 @@ type Deps = Pick<
   'ports' | 'state' | 'operations' | 'lifecycle' | 'monitor' | 'mounts' | 'keys' | 'uploads' | 'publicNames'
 >
 type LeaveOptions = NonNullable<Parameters<Peer['leave']>[0]>
-type ForgetOptions = NonNullable<Parameters<Peer['forget']>[1]>
 
 export interface ClusterMethods
   extends Pick<
@@ -80,7 +80,7 @@ export function clusterMethods(deps: Deps, peer: () => Peer): ClusterMethods {
       runWithNames(deps, exclude, options, (signal) => lifecycle.rotate(exclude, { signal })),
 
     leave: (options = {}) => leaveCluster(deps, options),
-    forget: (machine, options = {}) => forget(deps, machine, options),
+    forget: (machine, options = {}) => forgetMachine(deps, peer(), machine, options),
 
     recover: (options = {}) =>
       operations.run(options, (signal) => {
@@ -134,7 +134,7 @@ function leaveCluster(deps: Deps, options: LeaveOptions): Promise<Left> {
 }
 
 /** Forgets a hub or a member. Only the latter requires this machine to be a member. */
-function forget(deps: Deps, machine: string, options: ForgetOptions): ReturnType<Peer['forget']> {
+function forgetMachine(deps: Deps, peer: Peer, machine: string, options: ForgetOptions): ReturnType<Peer['forget']> {
   const { ports, state, lifecycle } = deps
 
   const forgottenHub = lifecycle.forgetHub(machine)
@@ -143,7 +143,7 @@ function forget(deps: Deps, machine: string, options: ForgetOptions): ReturnType
   // This throws NO_MEMBER before the operation begins.
   state.needMember()
   return runWithNames(deps, [machine], options, (signal) =>
-    forgetMember(state.needOnline(), machine, { ...options, clock: ports.clock, signal }),
+    forget({ online: state.needOnline(), peer, clock: ports.clock }, machine, { ...options, signal }),
   )
 }
 

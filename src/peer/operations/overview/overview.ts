@@ -14,6 +14,7 @@ import { readSettings } from '../../home/config.ts'
 import { withDiskDefaults } from '../../home/config-disks.ts'
 import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
+import { leftMachines } from '../../node/membership.ts'
 import { operationTimes } from '../limits.ts'
 import { listActivity } from './activity-list.ts'
 import { contentPage } from './content-page.ts'
@@ -132,8 +133,11 @@ export class Overview implements PeerOverview, Worker {
   }
 
   async step(): Promise<StepResult> {
-    const members = this.#deps.online()?.components.members
-    if (members?.standing === 'member') await this.#machines.observe(members.members())
+    const components = this.#deps.online()?.components
+    if (components?.members.standing === 'member') {
+      const left = leftMachines(components).map((peer) => ({ peer, state: 'left', liveness: 'dead' }) as const)
+      await this.#machines.observe([...components.members.members(), ...left])
+    }
 
     if (this.#space.isDue(this.#deps.clock.nowMs())) await this.#space.note(await this.#sample())
     await this.#firstRun.noteUse()

@@ -4,9 +4,10 @@ import { test } from 'node:test'
 import { decideRedemption } from '../../../../src/peer/node/access/role-invite-rules.ts'
 
 /** What the machine `mia`, which has this standing, gets for a role invite. */
-function redeem(changes, standing?) {
-  const roleInvite = { role: 'member', namesRole: true, generation: 3, isAssigned: false, ...changes }
-  return decideRedemption(roleInvite, { peer: 'mia', standing }, { nowMs: 100, ticketsSince: 3 })
+function redeem(changes, standing?, { former = undefined } = {}) {
+  const roleInvite = { role: 'member', namesRole: true, generation: 3, isAssigned: false, knownBy: [], ...changes }
+  const isForgotten = (peer) => peer === 'lost' || (peer === 'mia' && standing === 'forgotten')
+  return decideRedemption(roleInvite, { peer: 'mia', standing, former }, { nowMs: 100, ticketsSince: 3, isForgotten })
 }
 
 test('a role invite ends at its expiry time, with a rotation that invalidates it, and when another machine has used it', () => {
@@ -19,6 +20,19 @@ test('a role invite ends at its expiry time, with a rotation that invalidates it
 test('a machine that has left can return, but a forgotten one cannot', () => {
   assert.deepEqual(redeem({ namesRole: false }, 'left'), { role: 'member' })
   assert.deepEqual(redeem({}, 'forgotten'), { refusal: 'forgotten' })
+})
+
+test('a forgotten machine cannot return with an invite that it has used, under either identity', () => {
+  assert.deepEqual(redeem({ knownBy: ['mia'] }, 'forgotten'), { refusal: 'known' })
+  assert.deepEqual(redeem({ knownBy: ['lost'] }, undefined, { former: 'lost' }), { refusal: 'known' })
+  assert.deepEqual(redeem({ knownBy: undefined }, undefined, { former: 'lost' }), { refusal: 'known' })
+  assert.deepEqual(redeem({ knownBy: ['max'] }, undefined, { former: 'lost' }), { role: 'member' })
+})
+
+test('an invite that a forgotten machine has used ends for everybody, unless it is a lasting one', () => {
+  assert.deepEqual(redeem({ knownBy: ['max', 'lost'], expiresMs: 101 }), { refusal: 'known' })
+  assert.deepEqual(redeem({ knownBy: ['max', 'lost'] }), { role: 'member' })
+  assert.deepEqual(redeem({ knownBy: ['max'], expiresMs: 101 }), { role: 'member' })
 })
 
 test('a storage machine cannot redeem a role invite for private folders', () => {

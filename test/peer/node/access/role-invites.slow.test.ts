@@ -51,7 +51,7 @@ test('a role invite line survives pasting, and has the network key only for a re
 
 test('the first role invite replaces the secret, and a storage machine never gets one', async () => {
   await using machines = new Cluster()
-  const ann = await machines.start('ann')
+  const ann = await machines.start('ann', { 'cluster.expect': 1 })
   const ben = await machines.invite(ann, 'ben')
   const old = await ann.peer.invite()
   assert.match(old.line, /^potluck1-/)
@@ -62,7 +62,7 @@ test('the first role invite replaces the secret, and a storage machine never get
   assert.equal((await secretsAt(ann)).generation, 0)
 
   const { line, rotated } = await ann.peer.invite({ role: 'storage' })
-  assert.deepEqual(rotated, { generation: 1, reached: [ben.id], missed: [] })
+  assert.deepEqual(rotated, { generation: 1, reached: [ben.id], missed: [], changedOver: true })
   const store = machines.create('store')
   await offline(store).then(async (home) => {
     await using _ = home

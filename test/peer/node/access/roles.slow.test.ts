@@ -146,12 +146,13 @@ test('a change of role, a revoked kit, a new secret and a leave name the member 
   assert.deepEqual((await ben.peer.leave()).unconfirmed, [cleo.id])
 })
 
-test('a leave without roles is confirmed by the members that are online', async () => {
-  await using machines = new Cluster()
-  const ann = await machines.start('ann')
-  const ben = await machines.invite(ann, 'ben')
-  await machines.invite(ann, 'cleo')
+for (const expected of [0, 1])
+  test(`a leave ${expected ? 'without' : 'with'} roles is confirmed by the members that are online`, async () => {
+    await using machines = new Cluster()
+    const ann = await machines.start('ann', { 'cluster.expect': expected })
+    const ben = await machines.invite(ann, 'ben')
+    await machines.invite(ann, 'cleo')
 
-  assert.deepEqual((await ben.peer.leave()).unconfirmed, [])
-  for (const machine of [ann, machines[2]]) assert.equal((await memberAt(machine, ben.id)).state, 'left')
-})
+    assert.deepEqual((await ben.peer.leave()).unconfirmed, [])
+    for (const machine of [ann, machines[2]]) assert.equal((await memberAt(machine, ben.id)).state, 'left')
+  })

@@ -1,0 +1,61 @@
+// A cluster of the last release, without roles, changes over while a laptop and the hub are away. They return 60 days
+// later, and still run that release.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { decodeSecrets, keysOf } from '../../src/network/p2p/secrets/secrets.ts'
+import { installRelease, lacksRelease, lastRelease } from '../twins/last-release.ts'
+import { Program } from '../twins/program.ts'
+import { until } from '../twins/until.ts'
+import { ok } from './peers.ts'
+
+const skip = (await lacksRelease(lastRelease)) ?? false
+const in60Days = '--import=data:text/javascript,{const%20now=Date.now;Date.now=()=>now()+60*864e5}'
+
+function keyIdOf({ home }) {
+  const { current } = decodeSecrets(Buffer.from(readFileSync(join(home, 'cluster.key'), 'utf8').trim(), 'base64url'))
+  return keysOf(current).keyId
+}
+
+test('a laptop and a hub return 60 days after the changeover, and the old invites admit nobody', { skip }, async () => {
+  await using release = await installRelease(lastRelease)
+  await using old = await Program.open(release.launch)
+  await using present = await Program.open()
+  const joined = async (name, line, ...flags) => {
+    assert.equal((await old.run(old.path(name), ['join', line])).code, 0)
+    return await old.start(name, ...flags)
+  }
+
+  let desk = await old.start('desk')
+  const { line } = await ok(desk, 'invite')
+  const { line: hubLine } = await ok(desk, 'invite', '--hub')
+  const laptop = await joined('laptop', line)
+  const hub = await joined('hub', hubLine, '--hub')
+  await ok(desk, 'connect', hub.addresses[0])
+  await until('the laptop is a member', async () => (await desk.run('members')).lines.length === 2)
+  for (const peer of [laptop, hub, desk]) await peer.end('SIGTERM')
+
+  desk = await present.again(desk.home, desk)
+  const invited = await desk.run('invite')
+  assert.match(invited.stderr, /earlier invites no longer work/)
+  await ok(desk, 'name', 'set', 'greeting', 'hello')
+  assert.deepEqual((await ok(desk, 'status')).notChangedOver.toSorted(), [laptop.peerId, hub.peerId].toSorted())
+  await desk.end('SIGTERM')
+
+  process.env.NODE_OPTIONS = in60Days
+  desk = await present.again(desk.home, desk)
+  const stranger = await present.start('stranger')
+  for (const earlier of [line, hubLine]) assert.equal((await stranger.run('join', earlier)).code, 4)
+  assert.match((await stranger.run('join', invited.lines[0].line)).stderr, /expired/)
+  await stranger.end('SIGTERM')
+
+  const returned = await old.again('laptop', laptop)
+  await old.start('hub', '--hub', '--listen', hub.addresses[0].replace(/\/p2p\/.*/, ''))
+  await until('both have changed over', async () => (await ok(desk, 'status')).notChangedOver === undefined)
+  assert.deepEqual([laptop, hub].map(keyIdOf), [desk, desk].map(keyIdOf))
+  await until(
+    'the laptop reads',
+    async () => (await returned.run('name', 'get', 'greeting')).lines[0]?.value === 'hello',
+  )
+})
