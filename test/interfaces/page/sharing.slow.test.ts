@@ -86,7 +86,7 @@ test('a new link says what it includes and leaves out, and the list has its pres
   await visit(page, /^site/)
   await press(page, 'Share')
   await press(page, 'Create the link')
-  await page.getByText('It includes hidden names: .potluckignore, public/.env').waitFor()
+  await page.getByText('Left out, as hidden names: .potluckignore, public/.env').waitFor()
   await page.getByText('Left out, because the folder ignores them: public/id.key').waitFor()
   await checkLayout(page, 'contents')
   await press(page, 'Revoke this link')

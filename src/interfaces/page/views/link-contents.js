@@ -13,6 +13,7 @@ export function LinkContents({ contents: { files, size, hidden, symlinks, leftOu
     <p>It has ${counted(files, 'file')}, ${sizeText(size)}.</p>
     ${pathsLine('banner care', 'It includes hidden names', hidden)}
     ${pathsLine('quiet', 'Left out, because the folder ignores them', leftOut.ignored)}
+    ${pathsLine('quiet', 'Left out, as hidden names', leftOut.hidden)}
     ${pathsLine('quiet', 'Left out, as special files or invalid names', leftOut.special)}
     ${isForBrowsers && pathsLine('quiet', 'Left out for browsers, as symbolic links', symlinks)}
   `
