@@ -77,7 +77,7 @@ export async function openClusterSecrets(
   const isForgotten = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) !== undefined
   const hubs = (): PeerId[] => knownHubs.wanted().flatMap(({ peer }) => (isForgotten(peer) ? [] : peer))
   const onRenewed = (hub: PeerId): void => rotations.confirm(hub)
-  const renewalDeps = { ...common, isForgotten, known: bootstrapPeers, onRenewed }
+  const renewalDeps = { ...common, isForgotten, known: bootstrapPeers, hubs, onRenewed }
   const renewal = scope.use(new HubRenewal(renewalDeps))
 
   const isHub = currentSecrets.current.kind === 'hub'

@@ -41,6 +41,8 @@ export interface HubRenewalDeps {
   adopt: (secrets: Secrets) => Promise<void>
   /** The peers whose addresses came from this hub's invite or its user. */
   known: readonly PeerId[]
+  /** On a member: the hubs that it knows, apart from members. */
+  hubs?: () => readonly PeerId[]
   /** Called when a hub has acknowledged the current key. */
   onRenewed?: (hub: PeerId) => void
 }
@@ -201,9 +203,10 @@ export class HubRenewal extends WakeableWorker implements Disposable {
   }
 
   #isEligibleHub(peer: PeerId, protocols: readonly string[]): boolean {
-    const { membership, isForgotten } = this.#deps
-    const isHub = protocols.includes(protocol) && !membership.proven(peer)
-    return isHub && !isForgotten(peer)
+    const { membership, isForgotten, hubs } = this.#deps
+    // A hub that is starting connects before it lists the protocol, and no event reports that it does.
+    const isHub = protocols.includes(protocol) || hubs?.().includes(peer) === true
+    return isHub && !membership.proven(peer) && !isForgotten(peer)
   }
 
   #hasAcknowledged(hub: PeerId, { networkKey }: Renewal): boolean {

@@ -12,6 +12,7 @@ import {
   serveHubRenewal,
 } from '../../../../src/network/p2p/secrets/hub-renewal.ts'
 import { deriveKeys } from '../../../../src/network/p2p/secrets/keys.ts'
+import { rotationLimits } from '../../../../src/network/p2p/secrets/limits.ts'
 import { signRotation } from '../../../../src/network/p2p/secrets/rotation-message.ts'
 import { type Rotation, rotated, secretsOf } from '../../../../src/network/p2p/secrets/secrets.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
@@ -105,5 +106,30 @@ test('a hub that has the losing key of two concurrent rotations gets the winning
     await renewal.step(new AbortController().signal)
     assert.deepEqual(hub.secrets()!.current.bytes, key(fill))
   }
+  await stop()
+})
+
+test('a known hub gets the key even if it was connected before it listed the protocol', async () => {
+  const hubSecrets = secretsOf({ kind: 'hub', bytes: deriveKeys(secret).networkKey })
+  await using host = await testHost()
+  await using hub = await testHost({ network: { kind: 'private', secrets: hubSecrets } })
+  await host.network.connect(addressOf(hub))
+  const self = host.network.self
+  const rotation = {
+    by: self,
+    generation: 1,
+    secret: new Uint8Array(32).fill(9),
+    members: [self],
+    excluded: [],
+    startedMs: 0,
+  }
+  host.changeSecrets(rotated(host.secrets()!, rotation, signRotation(host.signer, rotation), 0))
+  using renewal = new HubRenewal({ ...depsOf(host, []), clock: new VirtualClock(), hubs: () => [hub.network.self] })
+  const { signal } = new AbortController()
+
+  assert.deepEqual(await renewal.step(signal), { next: 'later', delayMs: rotationLimits.offerMs })
+  const stop = await serveHubRenewal(depsOf(hub, [host]))
+  await renewal.step(signal)
+  assert.deepEqual(hub.secrets()!.current.bytes, key(9))
   await stop()
 })
