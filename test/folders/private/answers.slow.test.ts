@@ -22,7 +22,7 @@ describe('answers about private folders', () => {
   test('a pin of a private CID is refused without asking other machines for it', async () => {
     const [{ cid }] = await Array.fromAsync(anna.peer.folders.versions('diary', 'note.txt'))
     await assert.rejects(anna.peer.pinAdd(cid), refusal('REQUEST_INVALID', /private folder/))
-    await anna.peer.add(anna.at('diary/note.txt'))
+    await anna.peer.add(anna.at('diary/note.txt'), { yes: true })
     assert.equal((await anna.peer.pinAdd(cid)).cid, cid)
   })
 

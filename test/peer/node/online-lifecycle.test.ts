@@ -20,6 +20,9 @@ after(() => rm(directory, { recursive: true, force: true }))
 const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
 const homeOf = (name: string) => new Home(join(directory, name))
 const open = (home: Home) => openPeer({ home, online: true, doing: 'start', flags })
+/** Its invites contain the secret, so a join asks nobody before it changes the home directory. */
+const openServer = (home: Home) =>
+  openPeer({ home, online: true, doing: 'start', flags: { ...flags, 'cluster.expect': 1 } })
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
 const old: Change = {
@@ -89,7 +92,7 @@ test('a peer that leaves deletes all its cluster state', async () => {
 })
 
 test('concurrent joins, rotations and changes of settings run one at a time', async () => {
-  await using member = await open(homeOf('member'))
+  await using member = await openServer(homeOf('member'))
   await using peer = await open(homeOf('joins often'))
   const { line } = await member.invite()
   await Promise.all([...Array.from({ length: 4 }, () => peer.join(line)), peer.config('zone', 'attic')])
@@ -134,7 +137,7 @@ test('an excluded machine reports its exclusion, and a new invite makes it a mem
 
 test('a peer that cannot go online again reports that, and retries until it can', async () => {
   const home = homeOf('returns')
-  await using member = await open(homeOf('another member'))
+  await using member = await openServer(homeOf('another member'))
   await using peer = await open(home)
   const read = home.readSecret
   let isFailing = false

@@ -1,7 +1,7 @@
 // An invite that names the zone of the machine that joins.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import { decodeInvite, encodeInvite } from '../../../../src/network/p2p/secrets/invite.ts'
+import { decodeInvite, encodeRoleInvite } from '../../../../src/network/p2p/secrets/invite.ts'
 import { Cluster, eventually, memberAt } from '../../../twins/cluster.ts'
 
 test('a plain invite and a role invite set the zone at once and for the next start', async () => {
@@ -27,7 +27,7 @@ test('a bad zone is refused on both sides, and an invite without one changes non
   await assert.rejects(nas.peer.invite({ zone: 'cabin', hub: true }), { code: 'REQUEST_INVALID' })
   const { line } = await nas.peer.invite()
   await laptop.peer.config('zone', 'attic')
-  await assert.rejects(laptop.peer.join(encodeInvite({ ...decodeInvite(line), zone: '\u001b[2J' })), {
+  await assert.rejects(laptop.peer.join(encodeRoleInvite({ ...decodeInvite(line), zone: '\u001b[2J' })), {
     code: 'CONFIG_INVALID',
   })
   assert.equal((await laptop.peer.join(line)).zone, undefined)

@@ -25,7 +25,11 @@ test('a role invite admits only while it is open, never lowers a role, and raise
   const standings = fc.constantFrom(undefined, ...roles, 'left', 'forgotten')
   const rank = (role) => ['storage', 'member', 'admin'].indexOf(role)
   const property = fc.property(roleInvites, standings, (roleInvite, standing) => {
-    const { role } = decideRedemption(roleInvite, { peer: 'me', standing }, { nowMs: 10, ticketsSince: 2 })
+    const { role } = decideRedemption(
+      roleInvite,
+      { peer: 'me', standing },
+      { nowMs: 10, ticketsSince: 2, isForgotten: () => standing === 'forgotten' },
+    )
     const isOpen = (roleInvite.expiresMs ?? 11) > 10 && roleInvite.generation === 2 && roleInvite.usedBy !== 'other'
     const isNamed = roleInvite.namesRole ?? roleInvite.role !== 'admin'
     const offered =

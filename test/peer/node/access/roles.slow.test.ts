@@ -46,7 +46,7 @@ test('a rotation that could not be stored is made at the next start', async () =
 
 test('nobody is restricted, and no role invite is issued, while the first rotation fails', async () => {
   await using machines = new Cluster()
-  const ann = await machines.start('ann')
+  const ann = await machines.start('ann', { 'cluster.expect': 1 })
   const ben = await machines.invite(ann, 'ben')
   mkdirSync(ann.at('home/cluster.key.new'))
   await assert.rejects(ann.peer.role(ben.id, 'member'), { code: 'HOME_INVALID' })
@@ -103,7 +103,8 @@ test('a machine that has left has no role, and can come back with another', asyn
   await ann.peer.folders.share(dirname(ann.write('diary/a', 'a')), { private: true })
   await proven(ann, 'diary', 2, 1)
   await ben.peer.leave()
-  assert.equal(await memberAt(ann, ben.id), undefined)
+  const { state, role } = await memberAt(ann, ben.id)
+  assert.deepEqual([state, role], ['left', undefined])
   await ben.peer.join((await ann.peer.invite({ role: 'member' })).line)
   await meet(ann, ben)
   assert.equal((await secretsAt(ben)).current.kind, 'member')
