@@ -127,7 +127,10 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     // second time would make every machine an admin.
     const currentSecrets = secrets()
     if (currentSecrets && rotationOf(currentSecrets)?.roles)
-      throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
+      throw new NodeError(
+        'NO_MEMBER',
+        "this machine does not know the roles yet; connect it to another member first. If none is left, stop the peer and move 'cluster.key' out of its home directory, which starts a new cluster with its data",
+      )
 
     requireFormed()
     await ledger.found()
