@@ -149,7 +149,7 @@ plainAndPrivate(
 
 for (const isPrivate of [false, true])
   test(`the others prove a ${isPrivate ? 'private' : 'plain'} edit whose author dies during its checkpoint`, async () => {
-    for (const afterMs of [8, 20, 28]) {
+    for (const afterMs of [8, 20, 29]) {
       using world = await restedWorld(undefined, { isPrivate })
       await save(world, world[0], 'last')
       void world[0].program.folder.replication.pushes.checkpoint()
