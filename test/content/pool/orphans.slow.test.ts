@@ -6,7 +6,7 @@ import { ContentMaker } from '../../../src/lab/sim/pins/content.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
 import { contentOf, dayMs, fileOf, hourMs, worldOf } from './world.ts'
 
-async function returnAlone(world, away) {
+async function returnAlone(world, away, { keepsSecret = false } = {}) {
   const { cluster, call, pass } = world
   const lost = world.filter((machine) => machine !== away)
   await call(cluster.stop(away.peer))
@@ -14,7 +14,9 @@ async function returnAlone(world, away) {
   cluster.skip(365 * dayMs)
   await cluster.startAll([away.peer])
   await pass()
-  for (const { peer } of lost) await call(away.program.peer.forget(peer.peer))
+  // Simulated machines join with the first secret, which the operation would end.
+  const forgetter = keepsSecret ? away.program.components.members : away.program.peer
+  for (const { peer } of lost) await call(forgetter.forget(peer.peer))
   await pass(hourMs, 3)
 }
 
@@ -138,7 +140,7 @@ test('a machine that has returned alone hands all its records to those that join
   const names = Array.from({ length: 20 }, (_, at) => `folder-${at}`)
   for (const name of names.slice(0, 10)) await world.call(world[0].program.peer.folders.create(name))
   await world.pass(0, 2)
-  await returnAlone(world, world[0])
+  await returnAlone(world, world[0], { keepsSecret: true })
   for (const name of names.slice(10)) await world.call(world[0].program.peer.folders.create(name))
   world[0].program.components.records.change({ copies: 1 })
   const joined = await world.add({})

@@ -9,6 +9,8 @@ export class AlertChecker {
   readonly #stage: Stage
   /** Active alerts, by machine and ID. */
   readonly #activeAlerts = new Map<string, { peer: Peer; alert: Alert }>()
+  /** The joins that have been reported. They are no failures, and have no end. */
+  readonly #joins = new Set<string>()
   /** The alerts raised during the current failure; undefined while there is no failure. */
   #raisedDuringFailure: Set<string> | undefined
 
@@ -26,6 +28,12 @@ export class AlertChecker {
     history.event(`${peer.name} alerts (${event}): ${message}`)
 
     const key = `${peer.name} ${id}`
+    if (alert.kind === 'joined') {
+      const join = `${peer.name} reported the join of ${alert.machine}`
+      judged.check('no alert is repeated', !this.#joins.has(join), join)
+      this.#joins.add(join)
+      return
+    }
     if (event === 'end') {
       this.#activeAlerts.delete(key)
       return
