@@ -87,6 +87,7 @@ export type JoinPreview = TypeOf<typeof joinPreview>
 export const joined = object({
   bootstrap: addresses('addresses contained in the invite'),
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
+  unchecked: optional(flag('the invite has a secret, and no member has been asked yet whether it is still valid')),
   zone: optional(text('the zone that this machine has taken from the invite')),
   warning: zoneWarning,
   rendezvous: optional(text('the `rendezvous` setting, if this machine has taken it from the invite')),

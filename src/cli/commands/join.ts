@@ -43,6 +43,10 @@ export const registerJoin: Register = (parent) =>
         ? 'this peer is now in the cluster'
         : `'${commands.start()}' will connect this peer to the cluster`
       await output.result(joined, await context.adaptAdvice(`joined; ${next}`))
+      if (joined.unchecked)
+        output.say(
+          `this kind of invite is checked only then, and ends when the cluster gets a new secret; if the members refuse this machine, run '${commands.invite()}' on one of them`,
+        )
       if (!isHub) await sayJoined({ peer, output, signal }, joined, joined.zone && context.customHome)
     },
   })

@@ -45,6 +45,8 @@ interface Joining {
   rendezvous?: string | undefined
   /** The existing role that this machine keeps, if the invite names a different role. */
   keptRole?: Role | undefined
+  /** The invite has the cluster's secret, so no issuer has accepted it. */
+  isBySecret?: boolean
 }
 
 /**
@@ -168,7 +170,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   if (mayBeForgotten) plan.change.tables[rejoinTable] = [[rejoinRow, rejoinValue]]
 
   // Save the old ledger and keys that locked folders still need.
-  return { ...plan, change: await withFormerRights(deps, plan.change) }
+  return { ...plan, isBySecret: key.kind === 'member', change: await withFormerRights(deps, plan.change) }
 }
 
 /** What a join would do to this machine. */

@@ -207,7 +207,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     const isMeantToBeOnline = this.#online !== undefined || this.#pendingReopen !== undefined
     if (!isMeantToBeOnline) {
       await changeHome(this.#deps, change)
-      return { bootstrap, connected: false, ...adopted, ...details }
+      return { bootstrap, connected: false, ...(plan.isBySecret && { unchecked: true }), ...adopted, ...details }
     }
 
     const previousConfig = this.config

@@ -183,6 +183,7 @@ const sentences: Record<Refusal, string> = {
   'no admin': 'the machine that issued this invite is no longer an admin',
   forgotten: 'this invite was used by a machine that has been forgotten since',
   known: 'this invite was used by a machine that has been forgotten since',
+  'too early': 'this invite was made before this machine was forgotten',
   storage: 'this invite grants private folders, which a storage machine must not read',
   full: 'this invite cannot be used, because the cluster has as many members as it can have',
 }

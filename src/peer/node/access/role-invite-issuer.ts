@@ -105,7 +105,7 @@ export class RoleInviteIssuer implements AsyncDisposable {
     { zone, further, ...terms }: RoleInviteTerms,
     options: Abortable = {},
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
-    const { roles, random } = this.#deps
+    const { roles, ledger, random } = this.#deps
     const rotated = await roles.enable(options)
 
     return await this.#inTurn(async () => {
@@ -120,7 +120,7 @@ export class RoleInviteIssuer implements AsyncDisposable {
       const { generation, current } = this.#secrets
       const issuedMs = this.#state.nowMs
       const unused = { usedBy: undefined, isAssigned: false, knownBy: [] }
-      await this.#store.put(token, { ...terms, ...unused, issuedMs, generation })
+      await this.#store.put(token, { ...terms, ...unused, issuedMs, generation, ledgerSize: ledger.all().length })
       await this.#serve()
 
       const line = this.#lineOf(token, { zone, further, ...terms }, current)
@@ -161,9 +161,16 @@ export class RoleInviteIssuer implements AsyncDisposable {
   get #state(): IssuerState {
     // The oldest generation whose role invites are valid. Before roles are enabled, no role invite is.
     const ticketsSince = rotationOf(this.#secrets)?.roles?.ticketsSince ?? Number.POSITIVE_INFINITY
-    const { clock, members } = this.#deps
-    const isForgotten = (peer: PeerId): boolean => members.isForgotten(peer)
-    return { nowMs: Math.max(0, Math.round(clock.nowMs())), ticketsSince, isForgotten }
+    const { clock, ledger } = this.#deps
+    const forgottenAt = (peer: PeerId): number | undefined => {
+      if (ledger.standingOf(peer) !== 'forgotten') return undefined
+      return ledger
+        .all()
+        .findIndex(
+          ({ content }) => content.kind === 'role' && content.peer === peer && content.standing === 'forgotten',
+        )
+    }
+    return { nowMs: Math.max(0, Math.round(clock.nowMs())), ticketsSince, forgottenAt }
   }
 
   async #serve(): Promise<void> {

@@ -22,9 +22,11 @@ export interface IssuedRoleInvite {
   isAssigned: boolean
   /** The machines that have redeemed it. Undefined in role invites of 0.7.0 and earlier, which any machine may know. */
   knownBy?: readonly PeerId[] | undefined
+  /** How many statements the issuer's ledger had at the time. Undefined in role invites of 0.7.0 and earlier. */
+  ledgerSize?: number | undefined
 }
 
-/** `forgotten` tells the machine to try again with a new identity, and `known` that it needs another invite. */
+/** `forgotten` tells the machine to try again with a new identity, and `too early` that it needs a later invite. */
 export const refusals = [
   'unknown',
   'expired',
@@ -33,6 +35,7 @@ export const refusals = [
   'no admin',
   'forgotten',
   'known',
+  'too early',
   'full',
   'storage',
 ] as const
@@ -42,7 +45,8 @@ export interface IssuerState {
   nowMs: number
   /** The oldest generation of the cluster secret whose role invites are still valid. */
   ticketsSince: number
-  isForgotten: (peer: PeerId) => boolean
+  /** The position in the issuer's ledger of the statement that forgets a machine; undefined if there is none. */
+  forgottenAt: (peer: PeerId) => number | undefined
 }
 
 export function isKnownBy({ knownBy }: IssuedRoleInvite, peer: PeerId): boolean {
@@ -51,13 +55,14 @@ export function isKnownBy({ knownBy }: IssuedRoleInvite, peer: PeerId): boolean 
 
 /** Why no further machine can redeem a role invite; undefined while it is valid. */
 export function endOf(invite: IssuedRoleInvite, issuer: IssuerState): Refusal | undefined {
-  const { nowMs, ticketsSince, isForgotten } = issuer
+  const { nowMs, ticketsSince, forgottenAt } = issuer
   if (invite.usedBy !== undefined) return 'used'
   if (nowMs >= (invite.expiresMs ?? Number.POSITIVE_INFINITY)) return 'expired'
   if (invite.generation < ticketsSince) return 'rotated'
 
   // Whoever has a forgotten machine has the invite that it used. A lasting one stays, since servers may depend on it.
   const isLasting = invite.expiresMs === undefined
+  const isForgotten = (peer: PeerId): boolean => forgottenAt(peer) !== undefined
   return !isLasting && invite.knownBy?.some(isForgotten) ? 'known' : undefined
 }
 
@@ -76,7 +81,9 @@ export function decideRedemption(
   const endReason = endOf(unusedByPeer, issuer)
   if (endReason) return { refusal: endReason }
 
-  if (issuer.isForgotten(former) && isKnownBy(invite, former)) return { refusal: 'known' }
+  const forgottenAt = issuer.forgottenAt(former)
+  const isForgottenSince = forgottenAt !== undefined && forgottenAt >= (invite.ledgerSize ?? 0)
+  if (isForgottenSince) return { refusal: 'too early' }
   if (standing === 'forgotten') return { refusal: isRetry ? 'used' : 'forgotten' }
   if (standing === 'storage' && invite.folders) return { refusal: 'storage' }
 

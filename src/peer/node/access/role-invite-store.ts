@@ -25,6 +25,7 @@ const roleInviteCodec = message(
     folders: maybe(list('list of folders', text('id', limits.folderWriterCharactersMax), grantsMax)),
     // Each of them has a statement in the ledger.
     knownBy: maybe(list('list of machines', peerId, ledgerLimits.statementsMax)),
+    ledgerSize: maybe(count('count')),
   }),
   { refuse: (what) => new NodeError('HOME_INVALID', `a stored invite has ${what}`) },
 )
@@ -53,7 +54,8 @@ export class RoleInviteStore {
   }
 
   put(token: Uint8Array, invite: IssuedRoleInvite): Promise<void> {
-    const value = roleInviteCodec.encode({ namesRole: undefined, folders: undefined, knownBy: undefined, ...invite })
+    const absent = { namesRole: undefined, folders: undefined, knownBy: undefined, ledgerSize: undefined }
+    const value = roleInviteCodec.encode({ ...absent, ...invite })
     return this.#table.write([{ put: rowOf(token), value }])
   }
 

@@ -93,7 +93,7 @@ test('a forgotten machine needs a new invite, and `forget` lists what it knew', 
   const [desk, nas] = cluster
   const usual = await desk.peer.invite()
   const lasting = await nas.peer.invite({ expiresMs: 'never' })
-  await nas.peer.invite({ expiresMs: 'never', role: 'member' })
+  const unused = await nas.peer.invite({ expiresMs: 'never', role: 'member' })
   const laptop = await cluster.start('laptop')
   for (const { line } of [usual, lasting]) await laptop.peer.join(line)
   await desk.peer.keys.create('tv')
@@ -113,7 +113,7 @@ test('a forgotten machine needs a new invite, and `forget` lists what it knew', 
   await laptop.start()
   await eventually('it knows', async () => /forgotten/.test((await laptop.peer.status()).membership))
   await assert.rejects(laptop.peer.invite(), { code: 'NO_MEMBER' })
-  for (const { line } of [usual, lasting]) await assert.rejects(laptop.peer.join(line), refused(/forgotten/))
+  for (const { line } of [usual, lasting, unused]) await assert.rejects(laptop.peer.join(line), refused(/forgotten/))
 
   const other = await cluster.start('other')
   await assert.rejects(other.peer.join(usual.line), refused(/forgotten/))

@@ -5,9 +5,17 @@ import { decideRedemption } from '../../../../src/peer/node/access/role-invite-r
 
 /** What the machine `mia`, which has this standing, gets for a role invite. */
 function redeem(changes, standing?, { former = undefined } = {}) {
-  const roleInvite = { role: 'member', namesRole: true, generation: 3, isAssigned: false, knownBy: [], ...changes }
-  const isForgotten = (peer) => peer === 'lost' || (peer === 'mia' && standing === 'forgotten')
-  return decideRedemption(roleInvite, { peer: 'mia', standing, former }, { nowMs: 100, ticketsSince: 3, isForgotten })
+  const roleInvite = {
+    role: 'member',
+    namesRole: true,
+    generation: 3,
+    isAssigned: false,
+    knownBy: [],
+    ledgerSize: 6,
+    ...changes,
+  }
+  const forgottenAt = (peer) => (peer === 'lost' || (peer === 'mia' && standing === 'forgotten') ? 5 : undefined)
+  return decideRedemption(roleInvite, { peer: 'mia', standing, former }, { nowMs: 100, ticketsSince: 3, forgottenAt })
 }
 
 test('a role invite ends at its expiry time, with a rotation that invalidates it, and when another machine has used it', () => {
@@ -22,11 +30,11 @@ test('a machine that has left can return, but a forgotten one cannot', () => {
   assert.deepEqual(redeem({}, 'forgotten'), { refusal: 'forgotten' })
 })
 
-test('a forgotten machine cannot return with an invite that it has used, under either identity', () => {
-  assert.deepEqual(redeem({ knownBy: ['mia'] }, 'forgotten'), { refusal: 'known' })
-  assert.deepEqual(redeem({ knownBy: ['lost'] }, undefined, { former: 'lost' }), { refusal: 'known' })
-  assert.deepEqual(redeem({ knownBy: undefined }, undefined, { former: 'lost' }), { refusal: 'known' })
-  assert.deepEqual(redeem({ knownBy: ['max'] }, undefined, { former: 'lost' }), { role: 'member' })
+test('a forgotten machine cannot return with an earlier invite, under either identity', () => {
+  assert.deepEqual(redeem({ ledgerSize: 5 }, 'forgotten'), { refusal: 'too early' })
+  assert.deepEqual(redeem({ ledgerSize: 5 }, undefined, { former: 'lost' }), { refusal: 'too early' })
+  assert.deepEqual(redeem({ ledgerSize: undefined }, undefined, { former: 'lost' }), { refusal: 'too early' })
+  assert.deepEqual(redeem({ ledgerSize: 6 }, undefined, { former: 'lost' }), { role: 'member' })
 })
 
 test('an invite that a forgotten machine has used ends for everybody, unless it is a lasting one', () => {

@@ -28,7 +28,7 @@ test('a role invite admits only while it is open, never lowers a role, and raise
     const { role } = decideRedemption(
       roleInvite,
       { peer: 'me', standing },
-      { nowMs: 10, ticketsSince: 2, isForgotten: () => standing === 'forgotten' },
+      { nowMs: 10, ticketsSince: 2, forgottenAt: () => undefined },
     )
     const isOpen = (roleInvite.expiresMs ?? 11) > 10 && roleInvite.generation === 2 && roleInvite.usedBy !== 'other'
     const isNamed = roleInvite.namesRole ?? roleInvite.role !== 'admin'
