@@ -17,6 +17,7 @@ import { emptySet } from '../../../src/content/records/version.ts'
 import { openStore } from '../../../src/content/store/open.ts'
 import { openCalls } from '../../../src/core/calls/calls.ts'
 import { roles } from '../../../src/core/rights.ts'
+import { message, peerId } from '../../../src/core/shapes.ts'
 import { blocksProtocol, encodeQuestion } from '../../../src/network/exchange/blocks-protocol.ts'
 import { signNotice } from '../../../src/network/members/claim.ts'
 import * as membership from '../../../src/network/members/messages.ts'
@@ -116,6 +117,7 @@ const protocols = {
   'web-offer/1.0.0': "open to every role: carries a hub's URL alone",
   'web-visit/1.0.0': 'test/interfaces/gateway/web-links.slow.test.ts: only from hubs',
   'key-handover/1': 'test/peer/routine/leave-keys.slow.test.ts: only between admins',
+  'known-invites/1': 'below',
   'kit/1': 'test/folders/private/kits.slow.test.ts: needs the key of a kit and no role',
   'forward/1': 'test/peer/node/access/rendezvous.slow.test.ts: needs no role, and leads only to the door of an issuer',
   'forwarded/1': 'open to every role: a visitor to the door, which asks for a role invite',
@@ -138,6 +140,11 @@ test('every protocol has a row', () => {
 
 test('problems, which name folders, are exchanged with no storage machine', async () => {
   assert.deepEqual(await allowed((role) => call(role, '/potluck/problems/1.0.0', new Uint8Array(1))), members)
+})
+
+test('only admins learn which invites a machine knows', async () => {
+  const request = message(peerId, { refuse: Error }).encode(online.target.components.members.self)
+  assert.deepEqual(await allowed((role) => call(role, '/potluck/known-invites/1', request)), ['admin'])
 })
 
 test('no storage machine learns what is published', async () => {
