@@ -4,15 +4,18 @@
 // (renames.ts) leads through edits, renames and replacements to the present. So it does not matter on which machine a
 // change was made, or whether this one was running. Nothing here changes the map or reads a clock.
 //
-// A deletion ends an item, however soon another takes its name: a move out of the folder looks the same.
+// A deletion ends an item, however soon another takes its name: a move out of the folder looks the same. So does
+// a rename of another file over it (newcomers.ts).
+import { posix } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Ignores } from '../ignore/left-out.ts'
-import { isDiscarded, isIntoTrash, saveMs } from './discarded-paths.ts'
+import { isDiscarded, isIntoTrash, isOwnBackup, saveMs } from './discarded-paths.ts'
 import { entriesAt, isSameContent, isSuspect, keyOfDot } from './entries.ts'
 import { withAncestors } from './moved-directories.ts'
+import { firstNewcomer } from './newcomers.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt, rowsWithin, searchRows } from './paths.ts'
-import { arrivalOf, type Departure, departureOf, lastOf } from './renames.ts'
+import { arrivalOf, type Departure, departureOf, lastOf, successorOf } from './renames.ts'
 import { isShown } from './shown.ts'
 import { mayBeThinned } from './thinning.ts'
 import type { Directory, Entry, Row, Summary, Version } from './types.ts'
@@ -72,9 +75,12 @@ export function newMark(entry: Entry | undefined, facts: Pick<ItemMark, 'isFolde
   return { ...facts, dot: entry && keyOfDot(entry.dot), content, isGone: undefined }
 }
 
-/** Where the item is that was marked at `path`. It is missing while it is in a trash, a backup or an ignored path. */
-export function whereaboutsOf(view: MapView, path: string, mark: ItemMark): Promise<Whereabouts> {
-  return new ItemTrace(view, path, mark).run()
+/**
+ * Where the item is that was marked at `path`. It is missing while it is in a trash, a backup or an ignored path.
+ * `grantedMs` is when the right was given.
+ */
+export function whereaboutsOf(view: MapView, path: string, mark: ItemMark, grantedMs: number): Promise<Whereabouts> {
+  return new ItemTrace(view, path, mark, grantedMs).run()
 }
 
 /** A point in the item's history. Without `entry`, only the path and the time are known. */
@@ -87,14 +93,16 @@ interface Step {
 class ItemTrace {
   readonly #view: MapView
   readonly #mark: ItemMark
+  readonly #grantedMs: number
   /** The last path at which the item could be shown. */
   #lastPath: string
   /** The version with which the item has left `#lastPath`. */
   #lastVersion: Version | undefined
 
-  constructor(view: MapView, path: string, mark: ItemMark) {
+  constructor(view: MapView, path: string, mark: ItemMark, grantedMs: number) {
     this.#view = view
     this.#mark = mark
+    this.#grantedMs = grantedMs
     this.#lastPath = path
   }
 
@@ -141,11 +149,38 @@ class ItemTrace {
     }
 
     const last = lastOf(row, first)
+    const overwritten = await this.#overwrittenBetween(path, row, first, last)
+    if (overwritten) {
+      if (path === this.#lastPath) this.#lastVersion = overwritten
+      return undefined
+    }
+
     if (!this.#hasItemsType(last)) return undefined
     if (!('untilMs' in last)) return 'stays'
 
     if (path === this.#lastPath) this.#lastVersion = last
     return await this.#afterDeparture(path, row, last)
+  }
+
+  /** The version over which another file was renamed, if one of the edits from `first` to `last` was such a rename. */
+  async #overwrittenBetween(path: string, row: Row, first: Entry, last: Entry): Promise<Version | undefined> {
+    const versionBefore = new Map<Entry, Version>()
+    let entry: Entry | Version = first
+
+    while (entry !== last && isVersion(entry)) {
+      const next = successorOf(row, entry)
+      if (!next || versionBefore.has(next)) break
+      versionBefore.set(next, entry)
+      entry = next
+    }
+
+    const newcomer = await this.#firstNewcomer(path, [...versionBefore.keys()])
+    return newcomer && versionBefore.get(newcomer)
+  }
+
+  /** A directory may be replaced by one that was prepared under any name. */
+  async #firstNewcomer(path: string, entries: readonly Entry[]): Promise<Entry | undefined> {
+    return this.#mark.isFolder ? undefined : await firstNewcomer(this.#view, path, entries, this.#grantedMs)
   }
 
   async #afterDeparture(path: string, row: Row, last: Version): Promise<Step | 'stays' | undefined> {
@@ -158,13 +193,13 @@ class ItemTrace {
     if (path !== this.#lastPath) return renamed
 
     // An editor may rename the old file to a backup name before it writes the new one.
-    if (renamed) return this.#isBackup(renamed.path) ? ((await this.#replacementOf(path, last)) ?? renamed) : renamed
+    if (renamed) return (await this.#replacementOf(path, last, renamed.path)) ?? renamed
 
     if (!departure || mayBeThinned(row.past, last.untilMs)) return await this.#acrossGap(path, last.untilMs)
 
     // The item was deleted. That is part of a save only if its directory was given a backup name.
     const carried = await this.#withMovedParent(path, last.untilMs - 1, last.untilMs + saveMs)
-    if (carried && this.#isBackup(carried.path)) return await this.#replacementOf(path, last)
+    if (carried && this.#isBackup(carried.path)) return await this.#replacementOf(path, last, carried.path)
 
     // An edit that the deleting machine had not seen keeps the file.
     const { by } = departure
@@ -184,12 +219,16 @@ class ItemTrace {
     return false
   }
 
-  /** The item that took a path right after `last` had become a backup. */
-  async #replacementOf(path: string, last: Version): Promise<Step | undefined> {
+  /** The item that took a path right after `last` had moved to `backup`, if that was a save. */
+  async #replacementOf(path: string, last: Version, backup: string): Promise<Step | undefined> {
+    if (!this.#isBackup(backup) || !isOwnBackup(path, backup)) return undefined
+
     const row = await this.#row(path)
     const latestMs = last.untilMs + saveMs
 
     const entry = this.#laterEntries(row, last.untilMs).find(({ atMs }) => atMs <= latestMs)
+    const hasLeftWithParent = posix.basename(backup) === posix.basename(path)
+    if (entry && !hasLeftWithParent && (await this.#firstNewcomer(path, [entry]))) return undefined
     if (entry) return { path, entry, sinceMs: last.untilMs }
 
     const isImplied = this.#mark.isFolder && isShown(row) && (await hasContentsAt(this.#view, path, latestMs))
@@ -236,6 +275,7 @@ class ItemTrace {
 
     const [entry] = this.#laterEntries(await this.#row(path), sinceMs)
     if (!entry || (await this.#isContentElsewhere(path))) return undefined
+    if (await this.#firstNewcomer(path, [entry])) return undefined
     return { path, entry, sinceMs }
   }
 
@@ -319,6 +359,10 @@ export async function wasEmptied({ nodes, top }: MapView, path: string, sinceMs:
     filledUntilMs = Math.max(filledUntilMs, 'untilMs' in entry ? entry.untilMs : Infinity)
   }
   return false
+}
+
+function isVersion(entry: Entry): entry is Version {
+  return 'untilMs' in entry
 }
 
 function entriesIn(row: Row | undefined): (Entry | Version)[] {

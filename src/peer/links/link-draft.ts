@@ -56,6 +56,7 @@ export async function draftLink(
     madeMs,
     expiresMs,
     hidden: options.hidden || undefined,
+    isMovedToHidden: undefined,
     inbox: undefined,
     source: undefined,
     item: undefined,

@@ -12,6 +12,7 @@ import {
   wasEmptied,
   whereaboutsOf,
 } from '../../folders/map/item-marks.ts'
+import { isHiddenPath } from '../gate/hidden.ts'
 import type { Link } from './link-table.ts'
 
 export interface Times {
@@ -30,7 +31,7 @@ export interface Followed {
 /** Finds the item of a stored link, which was last at `path`. */
 export async function followItem(view: MapView, link: Link, path: string, times: Times): Promise<Followed> {
   const mark = link.item ?? (await inferredMark(view, link, path, times))
-  const whereabouts = await whereaboutsOfShown(view, path, mark, link.madeMs)
+  const whereabouts = await whereaboutsOfShown(viewFor(link, view, path), path, mark, link.madeMs)
 
   // Whatever the history says, the content that visitors have been getting reveals nothing new.
   const isPresent = whereabouts.isPresent || (await hasContent(view, path, link.shown))
@@ -45,9 +46,15 @@ export async function followItem(view: MapView, link: Link, path: string, times:
   return { isPresent: false, path, item: { ...mark, isGone: mark.isGone || isGone || undefined } }
 }
 
+/** A link that only browsers can open treats hidden paths as ignored, unless it shows hidden files or is at one. */
+function viewFor(link: Link, view: MapView, path: string): MapView {
+  if (link.hidden || link.ticket || isHiddenPath(path)) return view
+  return { ...view, ignores: (other, isFolder) => isHiddenPath(other) || view.ignores(other, isFolder) }
+}
+
 /** Like `whereaboutsOf`, but a directory without an entry of its own also ends when it loses all its contents. */
 async function whereaboutsOfShown(view: MapView, path: string, mark: ItemMark, madeMs: number): Promise<Whereabouts> {
-  const whereabouts = await whereaboutsOf(view, path, mark)
+  const whereabouts = await whereaboutsOf(view, path, mark, madeMs)
   const isImplied = mark.isFolder && mark.dot === undefined
   if (!isImplied || !whereabouts.isPresent || whereabouts.path !== path) return whereabouts
 
@@ -71,7 +78,7 @@ export async function followInbox(view: MapView, link: Link, path: string, times
   const sinceMs = Math.max(times.startedMs, link.madeMs)
   const mark = link.item ?? (await earlierMarkOf(view, path, sinceMs)) ?? unmade(sinceMs)
 
-  const whereabouts = await whereaboutsOf(view, path, mark)
+  const whereabouts = await whereaboutsOf(view, path, mark, link.madeMs)
   const item = await markOf(view, whereabouts.path)
   if (whereabouts.isPresent && item) return { isPresent: true, path: whereabouts.path, item }
   if (item) return { isPresent: false, path, item: mark }

@@ -69,6 +69,8 @@ const link = map('link', {
   password: maybe(password),
   /** Browsers also get the hidden names. `shown` may have them either way, and a ticket gives all of it. */
   hidden: maybe(flag),
+  /** The item has moved from a visible path to a hidden one. A ticket follows it there, but browsers need `hidden`. */
+  isMovedToHidden: maybe(flag),
   /** Set only for an upload link, which serves no content. */
   inbox: maybe(inbox),
   /** A link from before potluck 0.6.0 gets this when it is next resolved. */

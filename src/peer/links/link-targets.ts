@@ -9,6 +9,7 @@ import { limits } from '../../core/limits.ts'
 import { markOf } from '../../folders/map/item-marks.ts'
 import type { FolderView } from '../gate/folder-filter.ts'
 import type { Passage, Selected } from '../gate/gate.ts'
+import { isHiddenPath } from '../gate/hidden.ts'
 import { linkRootPrefix } from '../node/link-blocks.ts'
 import { linkTimes } from './limits.ts'
 import { followItem } from './link-item.ts'
@@ -23,7 +24,7 @@ export interface StoredLinks {
 }
 
 /** What a lookup finds out about a link. */
-export type Findings = Partial<Pick<Link, 'ref' | 'source' | 'item' | 'wasGone'>>
+export type Findings = Partial<Pick<Link, 'ref' | 'source' | 'item' | 'wasGone' | 'isMovedToHidden'>>
 
 interface RecentLookup {
   /** An error if the item was missing. Finding that out takes a search, which visitors must not repeat at will. */
@@ -108,7 +109,11 @@ export class LinkTargets {
       const times = { nowMs: this.#deps.clock.nowMs(), startedMs: this.#startedMs }
       const { isPresent, path, item } = await followItem(view, link, lastPath, times)
       const ref = path === lastPath ? link.ref : `${lookup.found!.name}/${path}`
-      findings = { ...findings, ref, item }
+      const isMovedToHidden = (isHiddenPath(path) && (link.isMovedToHidden || !isHiddenPath(lastPath))) || undefined
+      findings = { ...findings, ref, item, isMovedToHidden }
+
+      // Browsers are refused by the stored link, so this cannot wait for a conclusive lookup.
+      if (isMovedToHidden) await this.storeFindings(link, { isMovedToHidden })
       if (isPresent) return path
 
       await this.storeFindings(link, { ...findings, wasGone: true })
@@ -186,8 +191,8 @@ export class LinkTargets {
     if (link?.ref !== ref) return
 
     const next = { ...link, ...found }
-    const textOf = ({ ref, source, item, wasGone }: Link): string =>
-      JSON.stringify([ref, source, fieldsOf(item), wasGone])
+    const textOf = ({ ref, source, item, wasGone, isMovedToHidden }: Link): string =>
+      JSON.stringify([ref, source, fieldsOf(item), wasGone, isMovedToHidden])
     if (textOf(next) !== textOf(link)) await this.#links.table.put(next)
   }
 }

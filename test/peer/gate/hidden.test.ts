@@ -1,5 +1,6 @@
 // Hidden files reach browsers and the public only if the user asks for them.
 import assert from 'node:assert/strict'
+import { renameSync } from 'node:fs'
 import { test } from 'node:test'
 import { openOwner } from './owner.ts'
 
@@ -77,4 +78,33 @@ test('a link says what browsers do not get, and shows a hidden path that it was 
   for (const ref of ['shared/site/.env', at('unshared/.env')])
     assert.equal(await textOf((await owner.links.create(ref)).url), '.env')
   assert.equal(await textOf(`${(await owner.links.create('shared/site/.git')).url}/config`), '.git/config')
+})
+
+test('a hidden path is answered like one that does not exist', async () => {
+  const { url } = await owner.links.create('shared/site')
+  assert.equal(await textOf(`${url}/.env`), await textOf(`${url}/absent`))
+  assert.doesNotMatch(await textOf(`${url}/.env`), /deleted|any more/)
+})
+
+test('browsers get nothing while the item of a link is at a hidden path, unless the link allows that', async () => {
+  write({ 'shared/pub/f': 'pub', 'shared/.own/f': 'own' })
+  await owner.folders.scan('shared')
+  const cases = [['pub'], ['pub', { ticket: true }], ['pub', { hidden: true }], ['.own'], ['.own', { ticket: true }]]
+  const links = await Array.fromAsync(cases, ([path, options]) => owner.links.create(`shared/${path}`, options))
+  const [plain, ticket] = links
+
+  const rename = async (from, to) => {
+    renameSync(at(`shared/${from}`), at(`shared/${to}`))
+    await owner.folders.scan('shared')
+    return await Array.fromAsync(owner.links.list())
+  }
+  await rename('.own', '.mine')
+  const listed = await rename('pub', '.private')
+  assert.deepEqual(await Array.fromAsync(links, ({ url }) => statusOf(`${url}/f`)), [404, 404, 200, 200, 200])
+
+  const infoOf = ({ url }) => listed.find((info) => info.url === url)
+  assert.deepEqual([infoOf(plain).gone, infoOf(ticket).gone, infoOf(ticket).ref], [true, undefined, 'shared/.private'])
+
+  await rename('.private', 'back')
+  assert.equal(await statusOf(`${ticket.url}/f`), 200)
 })

@@ -107,7 +107,7 @@ const stories = {
   'a save through a temporary file': {
     async act({ rename, write, pause }, at) {
       write(at('in/new'), 'saved')
-      await pause(2)
+      await pause(20)
       rename(at('in/new'), at('in/scan'))
     },
     file: ['in/scan', 'saved'],
@@ -189,6 +189,55 @@ const stories = {
     ],
     file: ['in/scan', 'built'],
     directory: ['in', 'built'],
+  },
+  'another file that is renamed over it': {
+    act: ({ rename }, at) => rename(at('in/more'), at('in/scan')),
+    file: ['in/scan', gone],
+  },
+  'another file that is edited, and renamed over it in two steps': {
+    async act({ rename, write, pause }, at) {
+      rename(at('in/more'), at('b'))
+      await pause(3_000)
+      write(at('b'), 'other')
+      await pause(3_000)
+      rename(at('b'), at('in/scan'))
+    },
+    file: ['in/scan', gone],
+  },
+  'a backup, and another file that is renamed to its name': {
+    act: ({ rename }, at) => [rename(at('in/scan'), at('in/scan.bak')), rename(at('in/more'), at('in/scan'))],
+    file: ['in/scan', gone],
+  },
+  'a backup name that is not its own, and another at once': {
+    act: ({ rename, write }, at) => [rename(at('in/scan'), at('in/offer.old')), write(at('in/scan'), 'other')],
+    file: ['in/scan', gone],
+  },
+  'an ignored backup name that is not its own, and another at once': {
+    act: ({ rename, write }, at) => [rename(at('in/scan'), at('in/offer.orig')), write(at('in/scan'), 'other')],
+    file: ['in/scan', gone],
+  },
+  'a save through a temporary file that was shared for a moment': {
+    async act({ rename, write, pause }, at) {
+      write(at('in/sedX1'), 'saved briefly')
+      await pause(5_000)
+      rename(at('in/sedX1'), at('in/scan'))
+    },
+    needsScans: true,
+    file: ['in/scan', 'saved briefly'],
+  },
+  'a slow save through a temporary file that is named after it': {
+    async act({ rename, write, pause }, at) {
+      write(at('in/scan.new'), 'saved slowly')
+      await pause(30_000)
+      rename(at('in/scan.new'), at('in/scan'))
+    },
+    needsScans: true,
+    file: ['in/scan', 'saved slowly'],
+  },
+  'a move to a hidden path': {
+    act: ({ rename }, at) => rename(at('in'), at('.private')),
+    file: ['in/scan', gone],
+    directory: ['in', gone],
   },
   'a move to a backup name': {
     act: ({ rename }, at) => rename(at('in/scan'), at('in/scan.bak')),
@@ -345,6 +394,52 @@ for (const pauseMs of [0, 30_000])
     })
     assert.deepEqual([await left.read('/scan'), await kept.read('/scan')], [gone, 'new'])
   })
+
+test('a file that is seconds old, but older than the link, does not take it over', async (t) => {
+  const { user, change, link } = await started(t)
+  await change(({ write }) => write('scan', 'first'))
+  user.write('salary', 'other')
+  await user.pause(4_000)
+  const { read } = await link('scan')
+
+  await change(({ rename }) => rename('salary', 'scan'))
+  assert.equal(await read(), gone)
+})
+
+for (const first of ['edit', 'rename'])
+  test(`an edit that is concurrent with a rename keeps the link, with the ${first} first`, async (t) => {
+    const { house, owner, files, change, link } = await started(t)
+    await change(({ write }) => write('scan', 'first'))
+    const { read } = await link('scan')
+    const other = house[1]
+    const sides = [
+      [other, () => other.disks[0].files.put('/f0/scan', Buffer.from('edited'))],
+      [owner, () => files.rename('/f0/scan', '/f0/offer')],
+    ]
+
+    for (const { sim } of house) await house.call(house.cluster.stop(sim))
+    for (const [{ sim }, act] of first === 'edit' ? sides : sides.toReversed()) {
+      await house.cluster.startAll([sim])
+      await house.run(minuteMs)
+      act()
+      await house.run(2 * minuteMs)
+      await house.call(house.cluster.stop(sim))
+    }
+    await house.cluster.startAll([owner.sim, other.sim])
+    await house.run(2 * minuteMs)
+    assert.equal(await read(), 'edited')
+  })
+
+test('a file that has taken the old name on another machine does not take the link over', async (t) => {
+  const { house, change, link } = await started(t)
+  await change(({ write }) => write('scan', 'first'))
+  const { read } = await link('scan')
+
+  await change(({ rename }) => rename('scan', 'offer'))
+  await change(() => house[1].disks[0].files.put('/f0/scan', Buffer.from('other')))
+  await change(({ rename }) => rename('scan', 'offer'))
+  assert.equal(await read(), gone)
+})
 
 test('a link is revoked by the present path of its item', async (t) => {
   const { house, owner, change, link } = await started(t)

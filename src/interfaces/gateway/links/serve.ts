@@ -116,10 +116,12 @@ export class LinkPages {
   async #sendContent(wanted: Wanted, request: LinkRequest): Promise<void> {
     const { links, reading, thumbnails, clock } = this.#deps
     const { signal, send } = request
-    const isWithheld = !wanted.link.hidden && wanted.names.some(isHiddenName)
-    if (isWithheld) throw new FilesError('PATH_NOT_FOUND', 'this link shows no hidden files')
-
     const root = await links.shownBy(wanted.link, { signal })
+
+    // Read the link again, because that lookup may have followed a rename.
+    const { hidden, isMovedToHidden } = links.find(wanted.link.secret) ?? wanted.link
+    const isWithheld = !hidden && (isMovedToHidden || wanted.names.some(isHiddenName))
+    if (isWithheld) throw new FilesError('PATH_NOT_FOUND', 'this link shows no hidden files')
 
     await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
       // `space` is the private folder that the content is in, if any.
@@ -166,8 +168,8 @@ function endedReply(isBrowser: boolean): Reply {
 const failures = {
   missing: {
     status: 404,
-    title: 'There is nothing here any more',
-    text: 'The shared file or folder was deleted or moved away.',
+    title: 'There is nothing here',
+    text: 'This link shares no file or folder at this address. Check the address, or ask the sender.',
   },
   symlink: {
     status: 404,

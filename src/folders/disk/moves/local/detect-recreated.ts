@@ -2,7 +2,7 @@
 // must not be shared as edits, or a link to the old item would show the new one. An editor's save also brings a new
 // inode, so it must be recognized; everything else counts as *recreated*.
 
-import { isToBackup, saveMs } from '../../../map/discarded-paths.ts'
+import { isOwnBackup, isToBackup, saveMs } from '../../../map/discarded-paths.ts'
 import { isSameContent } from '../../../map/entries.ts'
 import type { FileStat } from '../../fs/user-files.ts'
 import type { DiskParts } from '../../parts.ts'
@@ -71,7 +71,8 @@ export function saveIn({ events, first }: EventsSince, path: string): { isSave: 
     const backup = events[at + 1]?.path ?? path
     const refilledAt = positionOf(path, at + 1)
     const deletedAt = positionOf(backup, at + 2)
-    const wasBackedUp = isToBackup(path, backup) && refilledAt >= 0 && (deletedAt < 0 || deletedAt > refilledAt)
+    const hasBackupName = isToBackup(path, backup) && isOwnBackup(path, backup)
+    const wasBackedUp = hasBackupName && refilledAt >= 0 && (deletedAt < 0 || deletedAt > refilledAt)
 
     if (wasBackedUp && deletedAt < 0) return { isSave: false, backup }
     if (wasBackedUp) at = refilledAt
