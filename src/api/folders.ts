@@ -407,6 +407,8 @@ export const folderOperations = {
       file: text(),
       versions: count('number of versions deleted'),
       earlierNames: optional(list(text(), 'the earlier paths under which versions were deleted')),
+      spared: optional(list(text(), 'the present paths of files that have moved away, whose versions were kept')),
+      sameContent: optional(list(text(), 'other paths whose history still has the purged or current content')),
       snapshots: optional(list(text(), 'snapshots that still have earlier content of the path')),
       lockedSnapshots: optional(list(text(), 'those of `snapshots` that a lock prevents from being removed')),
       locked: optional(flag('the folder has locks: holders keep the locked content until the locks expire')),

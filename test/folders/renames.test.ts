@@ -7,6 +7,7 @@ import { historyOf } from '../../src/folders/map/history.ts'
 import { Nodes } from '../../src/folders/map/nodes.ts'
 import { rowsWithin } from '../../src/folders/map/paths.ts'
 import { putState } from '../../src/folders/map/put.ts'
+import { purgeState } from '../../src/folders/map/restore.ts'
 import { joinAndFollow } from '../../src/folders/map/stranded.ts'
 import { planMove } from '../../src/folders/state/move.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
@@ -271,7 +272,20 @@ const purges = {
   },
   'a name that another file has had before': {
     steps: 'write d/first x; rename d/first d/b; write d/b 1; rename d/b d/other; write d/b 2; purge d/b',
-    stays: ['x'],
+    stays: ['1', 'x'],
+  },
+  'a deleted file whose name another file has had before': {
+    steps: 'write d/b x; write d/b y; rename d/b d/other; write d/b 1; remove d/b; purge d/b',
+    stays: ['x', 'y'],
+  },
+  'the old name of a file': { steps: 'write d/a 1; write d/a 2; rename d/a d/b; purge d/a', stays: [] },
+  'a name that the file has now returned to': {
+    steps: 'write d/a 1; rename d/a d/b; write d/b 2; rename d/b d/a; write d/a 3; purge d/a',
+    stays: [],
+  },
+  'a directory from which a file has moved': {
+    steps: 'write d/a x; write d/a y; write d/b 1; rename d/a e/a; rename d/b d/c; purge d',
+    stays: ['x', 'y'],
   },
   'a file in a moved directory': {
     steps: 'write d/a 1; write d/a 2; write d/other x; rename d e; purge e/a',
@@ -318,10 +332,57 @@ test("a purge of an editor's backup leaves the versions of the file", async () =
     { path: 'd/a', before: tag, now: fileOf('3') },
     { path: 'd/a~', now: item, from: { path: 'd/a', tag } },
   ])
-  await anna.purge('d/a~')
+  assert.deepEqual((await purgeAndReport(anna, 'd/a~')).sameContentPaths, ['d/a'])
   assert.deepEqual(await earlierTexts(anna), ['1', '2'])
 
   await anna.rename('d/a', 'd/b')
   await anna.purge('d/b')
   assert.deepEqual(await earlierTexts(anna), [])
+})
+
+/** Purges a path, and returns the paths that the purge reports. */
+async function purgeAndReport(machine, path) {
+  const { state, purged, ...paths } = await purgeState(machine.deps, machine.state, path.split('/'))
+  machine.state = state
+  return paths
+}
+
+/** `d/x` and `d/y` get each other's content. `linked` are the names whose rename is recorded. */
+async function swapped({ linked = [] as string[], laterMs = 0 }) {
+  const [anna] = machinesOf(['anna'])
+  for (const text of ['x1', 'y1', 'x2', 'y2']) await anna.write(`d/${text[0]}`, text)
+
+  const arrival = (from, path) => {
+    const { item, tag } = anna.disk.get(from)
+    const now = { ...item, mtimeMs: item.mtimeMs + laterMs }
+    return { path, before: anna.disk.get(path).tag, now, ...(linked.includes(from) && { from: { path: from, tag } }) }
+  }
+  await anna.edit([arrival('d/x', 'd/y'), arrival('d/y', 'd/x')])
+  await anna.write('d/y', 'x3')
+  return anna
+}
+
+for (const linked of [['d/x', 'd/y'], ['d/x'], ['d/y'], []])
+  test(`a purge tells swapped files apart, with ${linked.join(' and ') || 'neither'} recorded as renamed`, async () => {
+    const anna = await swapped({ linked })
+
+    const report = await purgeAndReport(anna, 'd/y')
+    assert.deepEqual(report, { earlierPaths: ['d/x'], sparedPaths: ['d/x'], sameContentPaths: [] })
+    assert.deepEqual(await earlierTexts(anna), ['y1', 'y2'])
+  })
+
+test('a purge spares the file with which an earlier name was swapped', async () => {
+  const anna = await swapped({})
+  await anna.rename('d/y', 'd/z')
+
+  await anna.purge('d/z')
+  assert.deepEqual(await earlierTexts(anna), ['y1', 'y2'])
+})
+
+test('a purge names a file that was only edited to the same content, and keeps its versions', async () => {
+  const anna = await swapped({ laterMs: 5 })
+
+  const report = await purgeAndReport(anna, 'd/y')
+  assert.deepEqual(report, { earlierPaths: [], sparedPaths: [], sameContentPaths: ['d/x'] })
+  assert.deepEqual(await earlierTexts(anna), ['x1', 'x2'])
 })

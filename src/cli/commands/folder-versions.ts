@@ -73,6 +73,18 @@ export const registerVersions: Register = (folder) => {
 
       for (const path of purged.earlierNames ?? [])
         output.say(`that includes its versions under the earlier name ${oneLine(path)}`)
+      if (purged.spared)
+        output.say(
+          `kept the versions of what has moved from this path to ${somePaths(purged.spared)}; to delete those, purge the new path`,
+        )
+      if (purged.sameContent)
+        output.say(
+          `the same content is still in the history of ${somePaths(purged.sameContent)}; to delete it there: ${commands.folderPurge(name, 'PATH')}`,
+        )
+      if (purged.versions === 0)
+        output.say(
+          `versions under another name are not covered unless a rename was recorded; '${commands.folderVersions(name)}' also lists deleted files, which you can purge by name`,
+        )
       for (const label of purged.snapshots ?? []) {
         const problem = `the snapshot ${label} still has earlier content of this path`
         if (purged.lockedSnapshots?.includes(label)) output.say(`${problem}, and cannot be removed until its lock ends`)
@@ -90,6 +102,13 @@ export const registerVersions: Register = (folder) => {
       )
     }),
   })
+}
+
+const pathsShownMax = 10
+
+function somePaths(paths: readonly string[]): string {
+  const shown = paths.slice(0, pathsShownMax).map(oneLine).join(', ')
+  return paths.length > pathsShownMax ? `${shown} and ${paths.length - pathsShownMax} more (--json lists all)` : shown
 }
 
 const registerRestore: Register = (folder) =>

@@ -5,14 +5,15 @@
 // A *chain* is the versions of one row that lead to each other through edits. Its last version was deleted or renamed.
 // A file's *stay* under an earlier name consists of the chain that was renamed, and the deleted chains before it, back
 // to the last time that another file moved away from that name.
-import { isToBackup } from './discarded-paths.ts'
+import { isIntoTrash, isToBackup } from './discarded-paths.ts'
 import { keyOfDot } from './entries.ts'
 import { mapLimits } from './limits.ts'
 import { lineageOf } from './lineage.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt, rowsWithin, searchRows } from './paths.ts'
-import { lastOf, successorOf } from './renames.ts'
+import { departureOf, destinationsOf, lastOf, successorOf } from './renames.ts'
 import type { Directory, Entry, Row, Summary, Version } from './types.ts'
+import { type SwapLinks, unlinkedSwapsOf, withSwapsLinked } from './unlinked-swaps.ts'
 
 /** An entry or version, and where it is. */
 interface Placed<T extends Entry = Entry | Version> {
@@ -21,31 +22,91 @@ interface Placed<T extends Entry = Entry | Version> {
   entry: T
 }
 
-/** The versions under earlier names, by path. Those at and below `path` itself may be among them. */
-export async function earlierVersionsOf(
-  nodes: Nodes,
-  top: Directory | undefined,
-  path: string,
-): Promise<Map<string, Version[]>> {
-  const search = new EarlierVersions(nodes, top)
+export interface PurgeScope {
+  /** The versions under earlier names, by path. Those at and below the purged path itself may be among them. */
+  earlier: Map<string, Version[]>
+  /** The versions at and below the path that belong to files that are elsewhere now: those paths, by dot key. */
+  spared: Map<string, string>
+  /** The current entries and the versions that are not spared, under all names. */
+  entries: Entry[]
+}
 
-  const own = await search.ownEntries(path)
+/** Tells the versions of the files at and below a path from those of other files. */
+export async function purgeScopeOf(nodes: Nodes, top: Directory | undefined, path: string): Promise<PurgeScope> {
+  const within = await rowsWithin(nodes, top, path)
+  const rows = new Map(within.entries().map(([suffix, row]) => [path + suffix, row]))
+  let swaps = await unlinkedSwapsOf(nodes, top, rows)
+
+  // An earlier name may have been swapped too, which changes the scope. This ends, since `rows` only grows.
+  for (;;) {
+    const scope = await scopeOf(new EarlierVersions(nodes, top, swaps), path)
+    const unseen = [...scope.earlier.keys()].filter((earlier) => !rows.has(earlier))
+    if (unseen.length === 0) return scope
+
+    for (const [earlier, row] of await rowsAt(nodes, top, unseen)) rows.set(earlier, row)
+    const allSwaps = await unlinkedSwapsOf(nodes, top, rows)
+    if (allSwaps.size <= swaps.size) return scope
+    swaps = allSwaps
+  }
+}
+
+async function scopeOf(search: EarlierVersions, path: string): Promise<PurgeScope> {
+  const spared = await search.ofDepartedFiles(path)
+  const isOwn = ({ dot }: Entry): boolean => !spared.has(keyOfDot(dot))
+
+  const own = (await search.ownEntries(path)).filter(({ entry }) => isOwn(entry))
   let entries = [...own, ...(await search.takeUnderFormerParent(path))]
   while (entries.length > 0) entries = await search.takeStaysBefore(entries)
 
-  return search.found
+  // A file that has returned to the path is not another file.
+  const earlier = [...search.found.values()].flat()
+  for (const { dot } of earlier) spared.delete(keyOfDot(dot))
+
+  return { earlier: search.found, spared, entries: [...own.map(({ entry }) => entry), ...earlier] }
 }
 
 class EarlierVersions {
   readonly found = new Map<string, Version[]>()
   readonly #nodes: Nodes
   readonly #top: Directory | undefined
+  readonly #swaps: SwapLinks
   /** The dots of the versions in `found`. Each is followed once, which also ends cycles. */
   readonly #taken = new Set<string>()
 
-  constructor(nodes: Nodes, top: Directory | undefined) {
+  constructor(nodes: Nodes, top: Directory | undefined, swaps: SwapLinks) {
     this.#nodes = nodes
     this.#top = top
+    this.#swaps = swaps
+  }
+
+  /**
+   * The versions that files have left at and below a path, if those files still exist elsewhere: their present paths, by
+   * dot key. Whatever was at the path last is not among them, since that is what the path names.
+   */
+  async ofDepartedFiles(path: string): Promise<Map<string, string>> {
+    const rows = await rowsWithin(this.#nodes, this.#top, path)
+    const versions = await this.#versionsWithin(path)
+    const isInUse = rows.values().some(({ live }) => live.length > 0)
+    const lastEndMs = versions.reduce((ms, { entry }) => Math.max(ms, entry.untilMs), 0)
+
+    const movedAway = await this.#movedAway(versions)
+    const departures = versions.flatMap((renamed) => {
+      const isFormer = movedAway.has(renamed) && (isInUse || renamed.entry.untilMs < lastEndMs)
+      const departure = isFormer && departureOf(renamed.row, renamed.entry)
+      return departure ? [{ ...departure, path: renamed.path, renamed }] : []
+    })
+
+    const presentPaths = new Map<Placed<Version>, string>()
+    for (const [{ renamed }, { path: now }] of await destinationsOf(this.#nodes, this.#top, departures)) {
+      const isElsewhere = !`${now}/`.startsWith(`${path}/`)
+      if (isElsewhere && !isIntoTrash(renamed.path, now)) presentPaths.set(renamed, now)
+    }
+
+    const departed = new Map<string, string>()
+    for (const [renamed, stay] of await this.#staysEndedBy([...presentPaths.keys()])) {
+      for (const { entry } of stay) departed.set(keyOfDot(entry.dot), presentPaths.get(renamed)!)
+    }
+    return departed
   }
 
   /** The entries at and below a path. Where a name is in use, those of files that have moved away are left out. */
@@ -81,8 +142,14 @@ class EarlierVersions {
 
   /** Follows one rename back from each of these entries. Returns the versions that were not found before. */
   async takeStaysBefore(entries: readonly Placed[]): Promise<Placed[]> {
+    const stays = await this.#staysEndedBy(await this.#origins(entries))
+    return this.#take([...stays.values()].flat())
+  }
+
+  /** For each renamed version, the versions of the stay that its rename has ended. */
+  async #staysEndedBy(renames: readonly Placed<Version>[]): Promise<Map<Placed<Version>, Placed<Version>[]>> {
     const stays: { renamed: Placed<Version>; candidates: Placed<Version>[] }[] = []
-    for (const renamed of await this.#origins(entries)) {
+    for (const renamed of renames) {
       // A directory also leaves the versions of the files that were deleted from it.
       const isDirectory = renamed.entry.item.type === 'folder'
       const versions = isDirectory ? await this.#versionsWithin(renamed.path) : versionsIn(renamed.path, renamed.row)
@@ -90,7 +157,7 @@ class EarlierVersions {
     }
 
     const movedAway = await this.#movedAway(stays.flatMap(({ candidates }) => candidates))
-    return this.#take(stays.flatMap(({ renamed, candidates }) => stayOf(renamed, candidates, movedAway)))
+    return new Map(stays.map(({ renamed, candidates }) => [renamed, stayOf(renamed, candidates, movedAway)]))
   }
 
   /** The versions that were renamed to these entries. */
@@ -103,7 +170,8 @@ class EarlierVersions {
     const mayHaveOrigin = ({ oldestMs, latestMs }: Summary): boolean =>
       oldestMs !== undefined && oldestMs <= lastMs + mapLimits.renameSkewMs && firstMs <= latestMs
 
-    for await (const [path, row] of searchRows(this.#nodes, this.#top, mayHaveOrigin, entries[0]!.path)) {
+    for await (const [path, stored] of searchRows(this.#nodes, this.#top, mayHaveOrigin, entries[0]!.path)) {
+      const row = withSwapsLinked(stored, this.#swaps)
       for (const entry of row.past) {
         const newPath = entry.by && pathByDot.get(keyOfDot(entry.by))
         if (newPath === undefined || newPath === path) continue
@@ -138,7 +206,7 @@ class EarlierVersions {
 
   async #versionsWithin(path: string): Promise<Placed<Version>[]> {
     const rows = await rowsWithin(this.#nodes, this.#top, path)
-    return [...rows].flatMap(([suffix, row]) => versionsIn(path + suffix, row))
+    return [...rows].flatMap(([suffix, row]) => versionsIn(path + suffix, withSwapsLinked(row, this.#swaps)))
   }
 
   #take(versions: readonly Placed<Version>[]): Placed[] {

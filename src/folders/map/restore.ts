@@ -9,7 +9,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'
 import { isWithin, pathOfVersion, versionsAt } from '../bucket/past.ts'
 import type { DirectoriesDeps, UpdateDeps } from './directories.ts'
-import { earlierVersionsOf } from './earlier-versions.ts'
+import { purgeScopeOf } from './earlier-versions.ts'
 import { keyOfDot, purge, purgeSome } from './entries.ts'
 import { joinStates } from './join.ts'
 import { formerPath } from './lineage.ts'
@@ -17,6 +17,7 @@ import { changeRows } from './paths.ts'
 import type { RowRestoring } from './restore-types.ts'
 import { RowRestorer } from './row-restorer.ts'
 import { changeAgainstReference, changeBelow, changeRedirected, changeRenamed } from './row-walks.ts'
+import { pathsWithSameContent } from './same-content.ts'
 import { withBucket } from './trees.ts'
 import type { Directory, Entry, Row, State, Summary, Version } from './types.ts'
 
@@ -110,11 +111,15 @@ export interface Purge {
   purged: number
   /** The earlier paths under which versions were purged. */
   earlierPaths: string[]
+  /** The present paths of the files that have moved away, and whose versions at the purged path were kept. */
+  sparedPaths: string[]
+  /** The other paths that still have a version with the purged or current content. */
+  sameContentPaths: string[]
 }
 
 /**
- * Purges the versions at and below a path, and those that its files have left under earlier names. With `only`, it
- * purges those at and below the path that pass that test.
+ * Purges the versions at and below a path, and those that its files have left under earlier names. It spares
+ * those of files that have moved away. With `only`, it purges those at and below the path that pass that test.
  */
 export async function purgeState(
   deps: DirectoriesDeps,
@@ -127,17 +132,18 @@ export async function purgeState(
 
   // Follow the renames first, since the purge deletes their links.
   const followsRenames = names.length > 0 && !only
-  const found = followsRenames ? await earlierVersionsOf(deps.nodes, state.top, names.join('/')) : []
-  const earlier = new Map([...found].filter(([path]) => !isWithin(names, path)))
+  const scope = followsRenames ? await purgeScopeOf(deps.nodes, state.top, names.join('/')) : undefined
+  const earlier = new Map([...(scope?.earlier ?? [])].filter(([path]) => !isWithin(names, path)))
+  const isGoing = only ?? (({ dot }: Version): boolean => !scope?.spared.has(keyOfDot(dot)))
 
   // Purge the versions of the files.
   let purged = 0
   const forget = (row: Row) => {
-    const going = only ? row.past.filter(only) : row.past
+    const going = row.past.filter(isGoing)
     if (going.length === 0) return row
 
     purged += going.length
-    return only ? purgeSome(row, only, state.form) : purge(row, state.form)
+    return only || going.length < row.past.length ? purgeSome(row, isGoing, state.form) : purge(row, state.form)
   }
   const forgetEarlier = (path: string, row: Row): Row => {
     const going = new Set(earlier.get(path)!.map(({ dot }) => keyOfDot(dot)))
@@ -171,6 +177,8 @@ export async function purgeState(
     state: isSame ? state : withBucket({ ...state, top }, bucket),
     purged: Math.max(purged, deletedFromBucket),
     earlierPaths: [...earlier.keys()].sort(),
+    sparedPaths: [...new Set(scope?.spared.values())].sort(),
+    sameContentPaths: await pathsWithSameContent(deps.nodes, top, names, scope?.entries ?? []),
   }
 }
 

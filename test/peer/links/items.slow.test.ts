@@ -345,7 +345,7 @@ test('without the history, an edited file keeps its link, and a renamed one does
   const [edited, renamed] = [await link('edited'), await link('renamed')]
 
   await change(({ write, rename }) => [write('edited', 'saved'), rename('renamed', 'b'), write('renamed', 'other')])
-  for (const path of ['edited', 'renamed']) await house.call(owner.peer.folders.purge('f0', path))
+  for (const path of ['edited', 'b']) await house.call(owner.peer.folders.purge('f0', path))
   assert.deepEqual([await edited.read(), await renamed.read()], ['saved', gone])
 })
 

@@ -129,8 +129,10 @@ function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['pur
       await needFolders().requireUnambiguous(name, { signal })
       await commitPendingDeletions(clock, needFolders().get(name), signal)
 
-      const { purged, earlierPaths } = await needFolders().history.purge(name, pathOf(file), signal)
-      const earlierNames = outermost(earlierPaths)
+      const purge = await needFolders().history.purge(name, pathOf(file), signal)
+      const earlierNames = outermost(purge.earlierPaths)
+      const spared = outermost(purge.sparedPaths)
+      const sameContent = purge.sameContentPaths
       const snapshots = await snapshotsAfterPurge(needFolders(), name, { names: pathOf(file), earlierNames }, signal)
 
       const folder = needFolders().get(name)
@@ -139,8 +141,10 @@ function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['pur
       return {
         name,
         file,
-        versions: purged,
+        versions: purge.purged,
         ...(earlierNames.length > 0 && { earlierNames }),
+        ...(spared.length > 0 && { spared }),
+        ...(sameContent.length > 0 && { sameContent }),
         ...snapshots,
         ...(isLocked && { locked: true }),
         ...(hasObjectVersions && { objectVersions: true }),
