@@ -54,6 +54,9 @@ async function householdOf(presences, settings = {}) {
   }
   const run = (ms) => cluster.time.run(ms)
   await run(15 * secondMs)
+  // The joins have been reported by now, and must not be again.
+  for (const machine of machines) machine.alerts = machine.alerts.filter(({ kind }) => kind !== 'joined')
+
   return Object.assign(machines, {
     run,
     async skip(ms) {

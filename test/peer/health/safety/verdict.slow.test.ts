@@ -21,11 +21,11 @@ test('a machine that has joined is not safe before it has met its cluster, nor w
   await a.peer.add(a.write('file', bytesOf(MiB, 1)), { copies: 2, wait: 1 })
   const { line } = await a.peer.invite()
   a.settings.listen = (await a.peer.status()).addresses.map((address) => address.split('/p2p/')[0])
-  await a.stop()
   {
     await using peer = await offline(b)
     await peer.join(line)
   }
+  await a.stop()
   // It has too little room for the pin.
   b.settings.capacity = 1_000
   await b.start()
