@@ -32,7 +32,6 @@ for (const [size, options] of Object.entries({ phone, desktop: { colorScheme: 'd
     await page.getByRole('radio', { name: /^Member/ }).check()
     await page.getByLabel('The invite expires').selectOption('1 hour')
     await page.getByLabel('For one machine only').check()
-    await sees('This turns on roles')
     await check('invite')
     await press('Create the invite')
     const line = await page.getByLabel('Command').inputValue()

@@ -18,7 +18,7 @@ const sizes = {
 /** The preset, the seed, the check, and the steps if few are enough. */
 const expected = {
   'stages-nothing': ['peer', 1, 'acknowledged objects are on a majority', 8],
-  'overwrites-the-register': ['peer', 16, 'conditional writes have one winner'],
+  'overwrites-the-register': ['peer', 2, 'conditional writes have one winner'],
   'skips-a-block': ['peer', 3, 'claimed copies exist'],
   'asks-by-plain-cid': ['peer', 1, 'no message shows the private folder', 1],
   'trusts-storage': ['peer', 1, 'plain content stays off storage machines', 1],
@@ -26,7 +26,7 @@ const expected = {
   'trims-too-soon': ['pins', 2, 'a copy that is told of is there'],
   'names-blindly': ['pins', 2, 'an isolated peer names no new holders', 120],
   'drops-own-writes': ['pool', 27, 'nothing is lost without a fault'],
-  'never-releases': ['pool', 8, 'removed content leaves all stores'],
+  'never-releases': ['pool', 9, 'removed content leaves all stores'],
   'ignores-capacity': ['pool', 26, 'capacity is respected'],
   'reuses-counters': ['history', 18, 'a file stays until it is replaced'],
   'keeps-old-key': ['rights', 1, 'the keys of a revoked machine open nothing newer'],
