@@ -42,7 +42,7 @@ function cluster(others: Member[], partitions = { left: 0, keys: 0 }): Cluster {
     status: () => ({ partitionsToHandOver: partitions.left, keys: partitions.keys }),
     local: () => Array.from({ length: partitions.keys }, () => ({ key: 'name/photos' })),
   }
-  const ledger = { hasRoles: false, roleOf: () => 'admin', standingOf: () => undefined, admitted: () => [] }
+  const ledger = { state: {}, hasRoles: false, roleOf: () => 'admin', standingOf: () => undefined, admitted: () => [] }
   return { members, records, pins: fakePins, ledger, vault: () => undefined } as unknown as Cluster
 }
 
