@@ -92,6 +92,18 @@ test('a machine is away, or back, when two checks in a row agree; the log surviv
   assert.equal(table.writes, writes, 'nothing is written while nothing happens')
 })
 
+test('a join is listed at once and only once, even if the machine is offline by the next check', async () => {
+  const log = new MachineLog(new MemoryTable(), new VirtualClock())
+  const self = { peer: a, state: 'joined', liveness: 'alive' }
+  const both = [self, { peer: b, state: 'joined', liveness: 'dead' }]
+  const told = () => log.withNewJoins(both).map(({ what }) => what)
+
+  await log.observe([self])
+  assert.deepEqual(told(), ['joined'])
+  await log.observe(both)
+  assert.deepEqual(told(), ['joined'])
+})
+
 test('the last sample of each hour is kept for a week, and of each day for a year, in time order', () => {
   const steps = fc.array(fc.integer({ min: 1, max: 3 * dayMs }), { maxLength: 300 })
   fc.assert(

@@ -31,7 +31,8 @@ export async function* listActivity(
     return
   }
 
-  const ofMachines = machines.events.map((event) => ofMachine(event, nameOf))
+  const members = online?.components.members.members() ?? []
+  const ofMachines = machines.withNewJoins(members).map((event) => ofMachine(event, nameOf))
   const ofFolders = await folderHappenings(online)
   const { ofPins, pinLabels } = await pinHappenings(deps, online, nameOf, { isVerbose, onIncomplete, signal })
   const ofCopies = isVerbose ? copyEvents(await namedSubjects(online?.folders, pinLabels, { signal })) : []

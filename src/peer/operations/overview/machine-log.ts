@@ -80,6 +80,7 @@ function stateOf({ state, liveness }: ObservedMember): Seen['is'] {
 function eventBetween(previous: Seen['is'] | undefined, current: Seen['is']): News['what'] | undefined {
   if (current === previous) return undefined
   if (current === 'left' && previous === undefined) return undefined
+  if (previous === undefined) return 'joined'
   if (current !== 'here') return current
 
   return previous === 'away' ? 'back' : 'joined'
@@ -105,16 +106,28 @@ export class MachineLog {
     return this.#state.events
   }
 
+  /** The events, followed by the joins that the next check will log. A user looks for those at once. */
+  withNewJoins(members: readonly ObservedMember[]): MachineEvent[] {
+    const { news } = noticed(this.#state.seen, new Map(), members)
+    const joins = news.filter(({ what }) => what === 'joined')
+
+    return [...this.events, ...this.#stamped(joins)]
+  }
+
   /** Checks the members, and writes to disk only if something has changed. */
   async observe(members: readonly ObservedMember[]): Promise<void> {
     const { news, seen, doubted } = noticed(this.#state.seen, this.#doubted, members)
     this.#doubted = doubted
     if (news.length === 0 && seen.length === this.#state.seen.length) return
 
-    const atMs = Math.max(0, Math.round(this.#clock.nowMs()))
-    const events = [...this.#state.events, ...news.map((event) => ({ ...event, atMs }))]
+    const events = [...this.#state.events, ...this.#stamped(news)]
 
     this.#state = { events: events.slice(-operationLimits.machineEventsMax), seen }
     await this.#table.write([{ put: key, value: storedLog.encode(this.#state) }])
+  }
+
+  #stamped(news: readonly News[]): MachineEvent[] {
+    const atMs = Math.max(0, Math.round(this.#clock.nowMs()))
+    return news.map((event) => ({ ...event, atMs }))
   }
 }
