@@ -11,6 +11,7 @@ import { until } from '../twins/until.ts'
 import { ok } from './peers.ts'
 
 const skip = (await lacksRelease(lastRelease)) ?? false
+const asHub = ['--hub', '--routing', '127.0.0.1:0']
 const in60Days = '--import=data:text/javascript,{const%20now=Date.now;Date.now=()=>now()+60*864e5}'
 
 function keyIdOf({ home }) {
@@ -31,7 +32,7 @@ test('a laptop and a hub return 60 days after the changeover, and the old invite
   const { line } = await ok(desk, 'invite')
   const { line: hubLine } = await ok(desk, 'invite', '--hub')
   const laptop = await joined('laptop', line)
-  const hub = await joined('hub', hubLine, '--hub')
+  const hub = await joined('hub', hubLine, ...asHub)
   await ok(desk, 'connect', hub.addresses[0])
   await until('the laptop is a member', async () => (await desk.run('members')).lines.length === 2)
   for (const peer of [laptop, hub, desk]) await peer.end('SIGTERM')
@@ -51,7 +52,7 @@ test('a laptop and a hub return 60 days after the changeover, and the old invite
   await stranger.end('SIGTERM')
 
   const returned = await old.again('laptop', laptop)
-  await old.start('hub', '--hub', '--listen', hub.addresses[0].replace(/\/p2p\/.*/, ''))
+  await old.start('hub', ...asHub, '--listen', hub.addresses[0].replace(/\/p2p\/.*/, ''))
   await until('both have changed over', async () => (await ok(desk, 'status')).notChangedOver === undefined)
   assert.deepEqual([laptop, hub].map(keyIdOf), [desk, desk].map(keyIdOf))
   await until(
