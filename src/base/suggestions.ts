@@ -13,7 +13,7 @@ export interface CommandSuggestion {
 
 export type Suggestion = CommandSuggestion | { text: string; option: string }
 
-/** Texts of plain words. Constants contain some, so the many texts with a CID or a path must not displace them. */
+/** Plain words and settings. Constants contain some, so the many texts with a CID or a path must not displace them. */
 const lasting = new Lru<string, Suggestion>(1024)
 const recent = new Lru<string, Suggestion>(64)
 const ofErrors = new WeakMap<object, Suggestion[]>()
@@ -21,7 +21,8 @@ const ofErrors = new WeakMap<object, Suggestion[]>()
 /** Records a suggestion, and returns its text. */
 export function suggest(suggestion: Suggestion): string {
   const { text } = suggestion
-  const known = /^[A-Za-z -]+$/.test(text) ? lasting : recent
+  const isSetting = 'command' in suggestion && suggestion.command === 'config'
+  const known = isSetting || /^[A-Za-z -]+\.*$/.test(text) ? lasting : recent
   known.set(text, suggestion)
   return text
 }

@@ -63,6 +63,13 @@ test('operands and flags become arguments, and names that look like flags stay',
   )
 })
 
+test('advice that is made once is still reworded after many suggestions with IDs', () => {
+  const advice = [commands.config('hub.links', 'true'), commands.folderPurge('BUCKET', '.')]
+  for (let count = 0; count < 2_000; count++) commands.rotateExclude(`12D3KooW${count}`)
+
+  for (const text of advice) assert.match(messageFor('library', errorWith(text)), /^peer\./)
+})
+
 test('the HTTP API names the route, and its client for commands shows the command', () => {
   const error = errorWith(`see '${commands.pinLsRemoved()}'`)
   const sent = describeForApi(error)
