@@ -67,7 +67,7 @@ test('advice that is made once is still reworded after many suggestions with IDs
   const advice = [commands.config('hub.links', 'true'), commands.folderPurge('BUCKET', '.')]
   for (let count = 0; count < 2_000; count++) commands.rotateExclude(`12D3KooW${count}`)
 
-  for (const text of advice) assert.match(messageFor('library', errorWith(text)), /^peer\./)
+  for (const text of advice) assert.match(messageFor('library', errorWith(`run '${text}'`)), /^run 'peer\./)
 })
 
 test('the HTTP API names the route, and its client for commands shows the command', () => {
