@@ -60,3 +60,29 @@ test('a laptop and a hub return 60 days after the changeover, and the old invite
     async () => (await returned.run('name', 'get', 'greeting')).lines[0]?.value === 'hello',
   )
 })
+
+test('forgetting the lost machine that invited the hub changes the hub over too', { skip }, async () => {
+  await using release = await installRelease(lastRelease)
+  await using old = await Program.open(release.launch)
+  await using present = await Program.open()
+
+  const desk = await old.start('desk')
+  const { line } = await ok(desk, 'invite')
+  const { line: hubLine } = await ok(desk, 'invite', '--hub')
+  assert.equal((await old.run(old.path('hub'), ['join', hubLine])).code, 0)
+  assert.equal((await old.run(old.path('laptop'), ['join', line])).code, 0)
+  let hub = await old.start('hub', ...asHub)
+  let laptop = await old.start('laptop')
+  await ok(laptop, 'connect', hub.addresses[0])
+  await until('the laptop is a member', async () => (await laptop.run('members')).lines.length === 2)
+  for (const peer of [desk, laptop, hub]) await peer.end('SIGTERM')
+
+  hub = await present.start(hub.home, ...asHub, '--listen', hub.addresses[0].replace(/\/p2p\/.*/, ''))
+  laptop = await present.again(laptop.home, laptop)
+  await ok(laptop, 'forget', desk.peerId)
+
+  await until('the hub has changed over', async () => (await ok(laptop, 'status')).notChangedOver === undefined)
+  assert.equal(keyIdOf(hub), keyIdOf(laptop))
+  const stranger = await present.start('stranger')
+  assert.equal((await stranger.run('join', hubLine)).code, 4)
+})

@@ -6,6 +6,9 @@
 // members listed in the last renewal. Members send the key only if the rotation excluded nobody: an excluded peer could
 // pose as a hub to regain access. A renewal also names the members that are awaited after a changeover
 // (changeover.ts), since they may reach the others only through the hub.
+//
+// The exception is the changeover from a cluster's first secret, which any peer may bring. It often follows the loss of
+// the hub's inviter, and a hub that kept the first key would go on admitting all who have an old invite.
 
 import * as inviteAdvice from '../../../advice/invites.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -22,6 +25,7 @@ import type { Membership, Network } from '../../../core/ports.ts'
 import { count, list, map, maybe, message, text } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
+import { hubKeys } from './keys.ts'
 import { rotationLimits } from './limits.ts'
 import { awaiting, keptOf, type PreviousSecret } from './previous-secret.ts'
 import { decodeRotation } from './rotation-message.ts'
@@ -81,16 +85,20 @@ export function renewed(
 ): Secrets {
   if (currentSecrets.current.kind !== 'hub') throw refused('this peer is not a hub, so it does not accept hub keys')
 
-  const isTrusted = known.includes(from) || currentSecrets.previous[0]?.members.includes(from)
+  const awaitedWith = (key: Uint8Array): readonly PeerId[] | undefined =>
+    awaited.find(({ keyId }) => keyId === hubKeys(key).keyId)?.peers
+
+  // The first secret never had roles, so every member that has it is an admin.
+  const endsFirstSecret = currentSecrets.generation === 0 && awaitedWith(currentSecrets.current.bytes) !== undefined
+  const isTrusted = endsFirstSecret || known.includes(from) || currentSecrets.previous[0]?.members.includes(from)
   const hasKey = sameBytes(networkKey, currentSecrets.current.bytes)
   // Confirm a key that is in force to anybody who has it. A member that this hub does not know would else keep sending it.
   if (hasKey && !isTrusted) return currentSecrets
   if (!isTrusted) throw refused(`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
 
   const withAwaited = (previous: PreviousSecret): PreviousSecret => {
-    const { keyId } = keysOf({ kind: 'hub', bytes: previous.secret })
-    const named = awaited.find((key) => key.keyId === keyId)
-    return named ? awaiting(previous, named.peers) : previous
+    const named = awaitedWith(previous.secret)
+    return named ? awaiting(previous, named) : previous
   }
   if (hasKey) {
     const previous = currentSecrets.previous.map(withAwaited)

@@ -107,3 +107,24 @@ test('a hub admits the awaited members, even if it got its key from a member tha
   assert.deepEqual(admitted(renewed(plain, naming, from(nas)), clock), [laptop])
   assert.equal(renewed(plain, naming, from(stranger)), plain)
 })
+
+test('a hub whose inviter is gone takes the changeover from the first secret, and no other key, from any member', async () => {
+  const clock = new VirtualClock()
+  const renewal = { generation: 1, networkKey: secret(9), members: [laptop, nas] }
+  const changeover = { ...renewal, awaited: [{ keyId: old.keyId, peers: [hub, nas] }] }
+  const sender = { from: laptop, known: [desk], nowMs: clock.nowMs() }
+  const key = { kind: 'hub', bytes: old.networkKey }
+
+  const changed = renewed(secretsOf(key), changeover, sender)
+  assert.deepEqual(changed.current.bytes, secret(9))
+  await clock.advance(times.rotationOverlapMs)
+  assert.deepEqual(admitted(changed, clock, [desk]), [nas, hub])
+
+  const refusal = { code: 'ROTATION_REFUSED' }
+  assert.throws(() => renewed(secretsOf(key), renewal, sender), refusal)
+  assert.throws(() => renewed(secretsOf(key, 1), { ...changeover, generation: 2 }, sender), refusal)
+  assert.throws(
+    () => renewed(changed, { ...changeover, networkKey: secret(8) }, { ...sender, from: stranger }),
+    refusal,
+  )
+})
