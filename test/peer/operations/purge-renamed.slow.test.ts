@@ -36,3 +36,30 @@ for (const kind of ['plain', 'private', 'lean'])
       assert.deepEqual(sizes, new Set(['other'.length, 'other, edited'.length]))
     }
   })
+
+for (const isRenamed of [true, false])
+  test(`a purge of a file that was ${isRenamed ? 'renamed' : 'created after a deletion'} and saved at once`, async () => {
+    using house = await householdOf({ folders: 1, capacities: [1e9, 1e9] })
+    const [{ peer, disks }] = house
+    const { files } = disks[0]
+    const write = (path, text) => {
+      // Like a program, create the file and then write to it.
+      for (const content of ['', text]) files.put(`/f0/${path}`, Buffer.from(content))
+    }
+
+    write('draft', 'password: hunter2')
+    await house.run(90_000)
+
+    if (isRenamed) {
+      files.rename('/f0/draft', '/f0/letter')
+    } else {
+      files.delete('/f0/draft')
+      write('letter', 'other')
+    }
+    write('sedX1', 'clean')
+    files.rename('/f0/sedX1', '/f0/letter')
+    await house.run(90_000)
+
+    const { earlierNames } = await house.call(peer.folders.purge('f0', 'letter'))
+    assert.deepEqual(earlierNames, isRenamed ? ['draft'] : undefined)
+  })

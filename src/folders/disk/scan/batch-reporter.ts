@@ -49,7 +49,7 @@ export class BatchReporter {
     if (read.some(hasNodes)) await writer.flush({ signal })
 
     const { hasWanted } = index
-    const renamed = await this.#deps.origins.renames.claim(read)
+    const renamed = await this.#deps.origins.renames.claim(read, (path) => this.#deps.entryEvents.renamedFrom(path))
     const suspects = await suspectsAmong(inspector, read, renamed)
     const replaced = this.#amongSelected(replacedAmong(read, renamed))
     const recreated = this.#amongSelected(await recreatedAmong(this.#deps, read))

@@ -15,6 +15,14 @@ export interface EventsSince {
   first: number
 }
 
+/** What the events say about a path that is not indexed yet. */
+interface Newcomer {
+  /** The indexed path that it may have been renamed from. */
+  from: string | undefined
+  /** A temporary file has been renamed over it. */
+  isSaved: boolean
+}
+
 /** Enough for the changes between two scans of a busy folder. Beyond it, the times of a file must decide. */
 const eventsKept = 4_096
 
@@ -24,11 +32,15 @@ export class EntryEvents {
   #droppedCount = 0
   /** For each indexed path that has changed since, the number of events before that change. */
   readonly #countsBefore = new Lru<string, number>(eventsKept)
+  #newcomers = new Lru<string, Newcomer>(eventsKept)
 
   constructor(index: Pick<FileIndex, 'get' | 'onWrite'>) {
     this.#index = index
     index.onWrite((change) => {
-      if ('entry' in change) this.#countsBefore.delete(change.entry.path)
+      if (!('entry' in change)) return
+
+      this.#countsBefore.delete(change.entry.path)
+      this.#newcomers.delete(change.entry.path)
     })
   }
 
@@ -37,6 +49,7 @@ export class EntryEvents {
     if (path === undefined) {
       this.#drop(this.#events.length)
       this.#droppedCount++
+      this.#newcomers = new Lru(eventsKept)
       return
     }
 
@@ -45,6 +58,7 @@ export class EntryEvents {
 
     const isIndexed = this.#index.get(path) !== undefined
     if (isIndexed && !isTracked) this.#countsBefore.set(path, this.#droppedCount + this.#events.length)
+    if (!isIndexed) this.#noteNewcomer(path, changesEntry)
     if (changesEntry) this.#events.push({ path, isIndexed })
     if (this.#events.length > 2 * eventsKept) this.#drop(eventsKept)
   }
@@ -57,8 +71,39 @@ export class EntryEvents {
     return { events: this.#events, first: countBefore - this.#droppedCount }
   }
 
+  /**
+   * The old path of a file that was renamed and then saved, so that neither its inode nor its content shows the rename.
+   * The events of `mv a b; sed -i … b` are `a b t t b`. Those of `rm a; echo > b` differ by the write to `b`.
+   */
+  renamedFrom(path: string): string | undefined {
+    const newcomer = this.#newcomers.peek(path)
+    return newcomer?.isSaved ? newcomer.from : undefined
+  }
+
+  #noteNewcomer(path: string, changesEntry: boolean): void {
+    const newcomer = this.#newcomers.peek(path)
+    const previous = this.#events.at(-1)
+
+    if (!newcomer) {
+      const from = changesEntry && previous?.isIndexed ? previous.path : undefined
+      this.#newcomers.set(path, { from, isSaved: false })
+      return
+    }
+    if (newcomer.from === undefined) return
+
+    const isSave = changesEntry && previous?.path !== path && followsTemporary(this.#events, this.#events.length)
+    if (isSave) newcomer.isSaved = true
+    else if (changesEntry || !newcomer.isSaved) newcomer.from = undefined
+  }
+
   #drop(count: number): void {
     this.#events.splice(0, count)
     this.#droppedCount += count
   }
+}
+
+/** True if the event before this one is the second of a name that the folder does not have. */
+export function followsTemporary(events: readonly EntryEvent[], at: number): boolean {
+  const previous = events[at - 1]
+  return previous?.isIndexed === false && events.findIndex(({ path }) => path === previous.path) < at - 1
 }

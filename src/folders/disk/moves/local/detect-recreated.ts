@@ -6,7 +6,7 @@ import { isOwnBackup, isToBackup, saveMs } from '../../../map/discarded-paths.ts
 import { isSameContent } from '../../../map/entries.ts'
 import type { FileStat } from '../../fs/user-files.ts'
 import type { DiskParts } from '../../parts.ts'
-import type { EntryEvent, EventsSince } from '../../scan/entry-events.ts'
+import { type EventsSince, followsTemporary } from '../../scan/entry-events.ts'
 import type { Read } from '../../scan/reading.ts'
 import { isSameObject } from './renames.ts'
 
@@ -80,10 +80,4 @@ export function saveIn({ events, first }: EventsSince, path: string): { isSave: 
   }
 
   return { isSave: true }
-}
-
-/** True if the event before this one is the second of a name that the folder does not have. */
-function followsTemporary(events: readonly EntryEvent[], at: number): boolean {
-  const previous = events[at - 1]
-  return previous?.isIndexed === false && events.findIndex(({ path }) => path === previous.path) < at - 1
 }

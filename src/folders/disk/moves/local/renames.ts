@@ -57,8 +57,14 @@ export class Renames {
     for (const key of keys) this.#departed.set(key, entry)
   }
 
-  /** Returns the origins by new path. Each origin is used at most once, across all calls. */
-  async claim(read: readonly { inspected: Inspected; item: Item | undefined }[]): Promise<Map<string, Origin>> {
+  /**
+   * Returns the origins by new path. Each origin is used at most once, across all calls. `renamedFrom` gives the old path
+   * that the watcher's events suggest.
+   */
+  async claim(
+    read: readonly { inspected: Inspected; item: Item | undefined }[],
+    renamedFrom: (path: string) => string | undefined = () => undefined,
+  ): Promise<Map<string, Origin>> {
     const origins = new Map<string, Origin>()
     if (this.#departed.size === 0) return origins
 
@@ -74,6 +80,14 @@ export class Renames {
       if (origins.has(inspected.path)) continue
 
       const origin = this.#claimFirst(inspected.path, await this.#byLikeness(inspected, item!))
+      if (origin) origins.set(inspected.path, origin)
+    }
+
+    // The order of events is the weakest evidence.
+    for (const { inspected, item } of present) {
+      const oldPath = origins.has(inspected.path) || item!.type !== 'file' ? undefined : renamedFrom(inspected.path)
+      const entry = oldPath === undefined ? undefined : this.#departed.get(pathKey(oldPath))
+      const origin = entry?.item.type === 'file' && this.#claimFirst(inspected.path, [entry])
       if (origin) origins.set(inspected.path, origin)
     }
 
