@@ -17,6 +17,7 @@ export type FoldersErrorCode =
   | 'RECOVERY_INCOMPLETE'
   | 'RECOVERY_KEY_INVALID'
   | 'RECOVERY_REFUSED'
+  | 'REQUEST_INVALID'
   | 'RULES_PROTECTED'
   | 'SELECTION_INVALID'
   | 'SNAPSHOT_EXISTS'
@@ -36,6 +37,13 @@ export function nothingThen(names: readonly string[]): FoldersError {
   const where = names.length === 0 ? 'in the folder' : `at '${names.join('/')}'`
   const why = `there was nothing ${where} at that time; ${historyAdvice.listVersions}`
   return new FoldersError('FOLDER_PATH_UNKNOWN', why)
+}
+
+/** The error for a purge that would either leave the content in the original's history, or delete that history unasked. */
+export function purgeOfBackup(path: string, original: string): FoldersError {
+  const why = `'${path}' is a backup of '${original}', whose history has the same content`
+  const advice = `purge '${original}' first, which deletes all its earlier versions, and then the backup`
+  return new FoldersError('REQUEST_INVALID', `nothing was purged: ${why}; ${advice}`)
 }
 
 export function unknownFolder(name: string): FoldersError {

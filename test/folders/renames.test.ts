@@ -323,20 +323,35 @@ for (const [subject, { steps, stays }] of Object.entries(purges))
     }
   })
 
-test("a purge of an editor's backup leaves the versions of the file", async () => {
+/** `d/a` is renamed to `backup` and written again in one change. */
+async function backedUp(backup) {
   const [anna] = machinesOf(['anna'])
   for (const text of ['1', '2']) await anna.write('d/a', text)
 
   const { item, tag } = anna.disk.get('d/a')
   await anna.edit([
     { path: 'd/a', before: tag, now: fileOf('3') },
-    { path: 'd/a~', now: item, from: { path: 'd/a', tag } },
+    { path: backup, now: item, from: { path: 'd/a', tag } },
   ])
-  assert.deepEqual((await purgeAndReport(anna, 'd/a~')).sameContentPaths, ['d/a'])
+  return anna
+}
+
+test('a purge of NAME.old deletes the versions that NAME had until the rename', async () => {
+  const anna = await backedUp('d/a.old')
+  await anna.write('d/a', '4')
+
+  await anna.purge('d/a.old')
+  assert.deepEqual(await earlierTexts(anna), ['3'])
+})
+
+test("a purge of an editor's backup is refused until the file is purged", async () => {
+  const anna = await backedUp('d/a~')
+  await assert.rejects(anna.purge('d/a~'), { code: 'REQUEST_INVALID', message: /backup of 'd\/a'/ })
   assert.deepEqual(await earlierTexts(anna), ['1', '2'])
 
   await anna.rename('d/a', 'd/b')
   await anna.purge('d/b')
+  await anna.purge('d/a~')
   assert.deepEqual(await earlierTexts(anna), [])
 })
 
@@ -385,4 +400,55 @@ test('a purge names a file that was only edited to the same content, and keeps i
   const report = await purgeAndReport(anna, 'd/y')
   assert.deepEqual(report, { earlierPaths: [], sparedPaths: [], sameContentPaths: ['d/x'] })
   assert.deepEqual(await earlierTexts(anna), ['x1', 'x2'])
+})
+
+/** Each of `rounds` is one change of plain edits. In it, `ab` gives `b` the item of `a`, and `+a` gives `a` a new one. */
+async function shift(anna, rounds: string[]) {
+  for (const text of ['a1', 'a2', 'b1', 'b2', 'c1', 'c2']) await anna.write(`d/${text[0]}`, text)
+
+  for (const round of rounds) {
+    anna.nowMs += 60_000
+    const edits = round.split(' ').map(([from, to]) => ({
+      path: `d/${to}`,
+      before: anna.disk.get(`d/${to}`)?.tag,
+      now: from === '+' ? fileOf('new') : anna.disk.get(`d/${from}`).item,
+    }))
+    await anna.edit(edits)
+  }
+}
+
+const shifts = {
+  'a swap': { rounds: ['ab ba'], spared: ['d/a'], stays: ['b1', 'b2'] },
+  'a rotation': { rounds: ['ab bc ca'], spared: ['d/c'], stays: ['b1', 'b2', 'c1', 'c2'] },
+  'two rotations': {
+    rounds: ['ab bc ca', 'ab bc ca'],
+    spared: ['d/a', 'd/c'],
+    stays: ['a1', 'a2', 'b1', 'b2'],
+  },
+  'a chain that ends at a new name': { rounds: ['+a ab bz'], spared: ['d/z'], stays: ['b1', 'b2'] },
+  'a copy whose original is edited': { rounds: ['+a ab'], spared: [], stays: ['a1', 'a2'] },
+}
+
+for (const [subject, { rounds, spared, stays }] of Object.entries(shifts))
+  test(`repeated purges keep the versions of other files after ${subject}`, async () => {
+    const [anna, ben] = machinesOf(['anna', 'ben'])
+    await shift(anna, rounds)
+    const untouched = rounds[0].includes('c') ? [] : ['c1']
+
+    // Ben has the state from before the purge.
+    await ben.hear(anna)
+    for (const time of ['first', 'second']) {
+      await anna.hear(ben)
+      assert.deepEqual((await purgeAndReport(anna, 'd/b')).sparedPaths, spared, time)
+      assert.deepEqual(await earlierTexts(anna), [...stays, ...untouched], time)
+    }
+  })
+
+test('repeated purges of a swapped and deleted file keep the versions of the other', async () => {
+  const anna = await swapped({})
+  await anna.remove('d/y')
+
+  await anna.purge('d/y')
+  await anna.purge('d/y')
+  assert.deepEqual(await earlierTexts(anna), ['y1', 'y2'])
 })

@@ -27,42 +27,35 @@ export interface PurgeScope {
   earlier: Map<string, Version[]>
   /** The versions at and below the path that belong to files that are elsewhere now: those paths, by dot key. */
   spared: Map<string, string>
+  /** The file of which the path is a backup, if that still has the version that was backed up. */
+  original: string | undefined
   /** The current entries and the versions that are not spared, under all names. */
   entries: Entry[]
+  swaps: SwapLinks
 }
 
 /** Tells the versions of the files at and below a path from those of other files. */
 export async function purgeScopeOf(nodes: Nodes, top: Directory | undefined, path: string): Promise<PurgeScope> {
-  const within = await rowsWithin(nodes, top, path)
-  const rows = new Map(within.entries().map(([suffix, row]) => [path + suffix, row]))
-  let swaps = await unlinkedSwapsOf(nodes, top, rows)
-
-  // An earlier name may have been swapped too, which changes the scope. This ends, since `rows` only grows.
-  for (;;) {
-    const scope = await scopeOf(new EarlierVersions(nodes, top, swaps), path)
-    const unseen = [...scope.earlier.keys()].filter((earlier) => !rows.has(earlier))
-    if (unseen.length === 0) return scope
-
-    for (const [earlier, row] of await rowsAt(nodes, top, unseen)) rows.set(earlier, row)
-    const allSwaps = await unlinkedSwapsOf(nodes, top, rows)
-    if (allSwaps.size <= swaps.size) return scope
-    swaps = allSwaps
-  }
-}
-
-async function scopeOf(search: EarlierVersions, path: string): Promise<PurgeScope> {
+  const swaps = await unlinkedSwapsOf(nodes, top)
+  const search = new EarlierVersions(nodes, top, swaps)
   const spared = await search.ofDepartedFiles(path)
   const isOwn = ({ dot }: Entry): boolean => !spared.has(keyOfDot(dot))
 
   const own = (await search.ownEntries(path)).filter(({ entry }) => isOwn(entry))
   let entries = [...own, ...(await search.takeUnderFormerParent(path))]
-  while (entries.length > 0) entries = await search.takeStaysBefore(entries)
+  while (entries.length > 0) entries = await search.takeStaysBefore(entries, path)
 
   // A file that has returned to the path is not another file.
   const earlier = [...search.found.values()].flat()
   for (const { dot } of earlier) spared.delete(keyOfDot(dot))
 
-  return { earlier: search.found, spared, entries: [...own.map(({ entry }) => entry), ...earlier] }
+  return {
+    earlier: search.found,
+    spared,
+    swaps,
+    original: search.originalOf(path),
+    entries: [...own.map(({ entry }) => entry), ...earlier],
+  }
 }
 
 class EarlierVersions {
@@ -72,6 +65,8 @@ class EarlierVersions {
   readonly #swaps: SwapLinks
   /** The dots of the versions in `found`. Each is followed once, which also ends cycles. */
   readonly #taken = new Set<string>()
+  /** The versions whose rename was not followed because it made a backup, with the path of that backup. */
+  readonly #backedUp: (Placed<Version> & { backup: string })[] = []
 
   constructor(nodes: Nodes, top: Directory | undefined, swaps: SwapLinks) {
     this.#nodes = nodes
@@ -91,13 +86,15 @@ class EarlierVersions {
 
     const movedAway = await this.#movedAway(versions)
     const departures = versions.flatMap((renamed) => {
-      const isFormer = movedAway.has(renamed) && (isInUse || renamed.entry.untilMs < lastEndMs)
+      const wasFollowed = isInUse || renamed.entry.untilMs < lastEndMs || mayPrecedePurged(renamed)
+      const isFormer = movedAway.has(renamed) && wasFollowed
       const departure = isFormer && departureOf(renamed.row, renamed.entry)
       return departure ? [{ ...departure, path: renamed.path, renamed }] : []
     })
 
     const presentPaths = new Map<Placed<Version>, string>()
-    for (const [{ renamed }, { path: now }] of await destinationsOf(this.#nodes, this.#top, departures)) {
+    const linked = (row: Row): Row => withSwapsLinked(row, this.#swaps)
+    for (const [{ renamed }, { path: now }] of await destinationsOf(this.#nodes, this.#top, departures, linked)) {
       const isElsewhere = !`${now}/`.startsWith(`${path}/`)
       if (isElsewhere && !isIntoTrash(renamed.path, now)) presentPaths.set(renamed, now)
     }
@@ -141,9 +138,14 @@ class EarlierVersions {
   }
 
   /** Follows one rename back from each of these entries. Returns the versions that were not found before. */
-  async takeStaysBefore(entries: readonly Placed[]): Promise<Placed[]> {
-    const stays = await this.#staysEndedBy(await this.#origins(entries))
+  async takeStaysBefore(entries: readonly Placed[], purgedPath: string): Promise<Placed[]> {
+    const stays = await this.#staysEndedBy(await this.#origins(entries, purgedPath))
     return this.#take([...stays.values()].flat())
+  }
+
+  /** The path of a version that has not been found, and of which `path` is a backup. */
+  originalOf(path: string): string | undefined {
+    return this.#backedUp.find(({ backup, entry }) => backup === path && !this.#taken.has(keyOfDot(entry.dot)))?.path
   }
 
   /** For each renamed version, the versions of the stay that its rename has ended. */
@@ -161,7 +163,7 @@ class EarlierVersions {
   }
 
   /** The versions that were renamed to these entries. */
-  async #origins(entries: readonly Placed[]): Promise<Placed<Version>[]> {
+  async #origins(entries: readonly Placed[], purgedPath: string): Promise<Placed<Version>[]> {
     const pathByDot = new Map(entries.map(({ path, entry }) => [keyOfDot(entry.dot), path]))
     const origins = new Map<string, Placed<Version>>()
 
@@ -176,9 +178,12 @@ class EarlierVersions {
         const newPath = entry.by && pathByDot.get(keyOfDot(entry.by))
         if (newPath === undefined || newPath === path) continue
 
-        // An editor's backup is a copy: the file has kept its name.
-        const isBackup = isToBackup(path, newPath) && successorOf(row, entry) !== undefined
-        if (!isBackup) origins.set(keyOfDot(entry.dot), { path, row, entry })
+        // An editor's backup is a copy: the file has kept its name. Editors do not use `x.old`, so that is the former `x`.
+        // It counts as a copy only if the purge covers `x` too, where it must not override what is spared.
+        const isFormerFile = newPath.endsWith('.old') && !path.startsWith(`${purgedPath}/`)
+        const isBackup = isToBackup(path, newPath) && !isFormerFile && successorOf(row, entry) !== undefined
+        if (isBackup) this.#backedUp.push({ path, row, entry, backup: newPath })
+        else origins.set(keyOfDot(entry.dot), { path, row, entry })
       }
     }
     return [...origins.values()]
@@ -225,6 +230,11 @@ class EarlierVersions {
 
 function versionsIn(path: string, row: Row): Placed<Version>[] {
   return row.past.map((entry) => ({ path, row, entry }))
+}
+
+/** True if an earlier purge may have removed a later file from the row of a version. */
+function mayPrecedePurged({ row, entry: { dot } }: Placed): boolean {
+  return row.purged.some(({ writer, count }) => writer !== dot.writer || count > dot.count)
 }
 
 /** When the file of a version left its row. Infinite if it is still there. */

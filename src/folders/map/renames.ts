@@ -128,19 +128,20 @@ function isConflictCopyOf(from: string, to: string, { isCopy }: Entry): boolean 
 
 /**
  * Follows renames forward: finds where departed files and directories are now, after any number of renames and edits.
- * Deleted ones are left out.
+ * Deleted ones are left out. `linked` may add links to each row that is read.
  */
 export async function destinationsOf<T extends Departure>(
   nodes: Nodes,
   top: Directory | undefined,
   departures: readonly T[],
+  linked = (row: Row): Row => row,
 ): Promise<Map<T, Located<Entry>>> {
   const destinations = new Map<T, Located<Entry>>()
 
   // Each hop follows every departure through one more rename.
   let leads: Lead<T>[] = departures.map((first) => ({ first, path: first.path, by: first.by, atMs: first.atMs }))
   for (let hop = 0; leads.length > 0 && hop < mapLimits.renamesFollowedMax; hop++) {
-    leads = await followLeads(nodes, top, leads, { destinations, isFirstHop: hop === 0 })
+    leads = await followLeads(nodes, top, leads, { destinations, isFirstHop: hop === 0, linked })
   }
   return destinations
 }
@@ -165,6 +166,12 @@ interface Lead<T> extends Departure {
   first: T
 }
 
+interface Hop<T> {
+  destinations: Map<T, Located<Entry>>
+  isFirstHop: boolean
+  linked: (row: Row) => Row
+}
+
 /**
  * Finds the entry that each lead's write has added. If that file is still there, adds it to `destinations`. If it has
  * left that path too, its next departure is among the returned leads.
@@ -173,7 +180,7 @@ async function followLeads<T extends Departure>(
   nodes: Nodes,
   top: Directory | undefined,
   leads: readonly Lead<T>[],
-  { destinations, isFirstHop }: { destinations: Map<T, Located<Entry>>; isFirstHop: boolean },
+  { destinations, isFirstHop, linked }: Hop<T>,
 ): Promise<Lead<T>[]> {
   const leadsByDot = Map.groupBy(leads, ({ by }) => keyOfDot(by))
   const sinceMs = leads.reduce((least, { atMs }) => Math.min(least, atMs), Number.POSITIVE_INFINITY)
@@ -189,7 +196,8 @@ async function followLeads<T extends Departure>(
     else if (row.live.includes(found)) destinations.set(first, { path, row, found })
   }
 
-  for await (const [path, row] of searchRows(nodes, top, isWanted, leads[0]!.path)) {
+  for await (const [path, stored] of searchRows(nodes, top, isWanted, leads[0]!.path)) {
+    const row = linked(stored)
     for (const entry of [...row.live, ...row.past]) {
       const key = keyOfDot(entry.dot)
       for (const { first } of leadsByDot.get(key) ?? []) follow(first, path, row, entry)

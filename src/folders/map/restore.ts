@@ -8,6 +8,7 @@
 import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'
 import { isWithin, pathOfVersion, versionsAt } from '../bucket/past.ts'
+import { purgeOfBackup } from '../errors.ts'
 import type { DirectoriesDeps, UpdateDeps } from './directories.ts'
 import { purgeScopeOf } from './earlier-versions.ts'
 import { keyOfDot, purge, purgeSome } from './entries.ts'
@@ -20,6 +21,7 @@ import { changeAgainstReference, changeBelow, changeRedirected, changeRenamed } 
 import { pathsWithSameContent } from './same-content.ts'
 import { withBucket } from './trees.ts'
 import type { Directory, Entry, Row, State, Summary, Version } from './types.ts'
+import { withSwapsRecorded } from './unlinked-swaps.ts'
 
 export interface Restoring extends RowRestoring {
   /** For files renamed since `source`: their entries in `source`, by their present paths. */
@@ -120,6 +122,7 @@ export interface Purge {
 /**
  * Purges the versions at and below a path, and those that its files have left under earlier names. It spares
  * those of files that have moved away. With `only`, it purges those at and below the path that pass that test.
+ * Throws REQUEST_INVALID for a backup whose content is in the history of its original.
  */
 export async function purgeState(
   deps: DirectoriesDeps,
@@ -133,14 +136,18 @@ export async function purgeState(
   // Follow the renames first, since the purge deletes their links.
   const followsRenames = names.length > 0 && !only
   const scope = followsRenames ? await purgeScopeOf(deps.nodes, state.top, names.join('/')) : undefined
+  if (scope?.original !== undefined) throw purgeOfBackup(names.join('/'), scope.original)
+
   const earlier = new Map([...(scope?.earlier ?? [])].filter(([path]) => !isWithin(names, path)))
   const isGoing = only ?? (({ dot }: Version): boolean => !scope?.spared.has(keyOfDot(dot)))
 
   // Purge the versions of the files.
   let purged = 0
-  const forget = (row: Row) => {
+  const linked = (row: Row): Row => (scope ? withSwapsRecorded(row, scope.swaps) : row)
+  const forget = (stored: Row) => {
+    const row = linked(stored)
     const going = row.past.filter(isGoing)
-    if (going.length === 0) return row
+    if (going.length === 0 && row === stored) return row
 
     purged += going.length
     return only || going.length < row.past.length ? purgeSome(row, isGoing, state.form) : purge(row, state.form)
@@ -149,7 +156,7 @@ export async function purgeState(
     const going = new Set(earlier.get(path)!.map(({ dot }) => keyOfDot(dot)))
 
     purged += going.size
-    return purgeSome(row, ({ dot }) => going.has(keyOfDot(dot)), state.form)
+    return purgeSome(linked(row), ({ dot }) => going.has(keyOfDot(dot)), state.form)
   }
   const withoutOwn = await changeBelow(updating, state.top, names, forget, hasVersions)
   const top = earlier.size > 0 ? await changeRows(updating, withoutOwn, earlier.keys(), forgetEarlier) : withoutOwn

@@ -1,77 +1,125 @@
-// Recognizes two files that have swapped names, where the map has an edit of each instead of the renames. That happens
-// if a scan sees one of the names before the other. Nothing here changes the map.
+// Recognizes files that have swapped, rotated or passed on their names, where the map has edits instead of the renames.
+// That happens if a scan sees one of the names before the other. Nothing here changes the map.
 import { saveMs } from './discarded-paths.ts'
-import { keyOfDot } from './entries.ts'
+import { isSameDot, isSuspect, keyOfDot } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { searchRows } from './paths.ts'
 import { successorOf } from './renames.ts'
-import type { Directory, Dot, Entry, Row, Summary, Version } from './types.ts'
+import type { Directory, Dot, Entry, Row, Summary } from './types.ts'
 
-/** For each swapped version, by the key of its dot, the write that would be its `by` if the rename had been linked. */
+/** For each moved version, by the key of its dot, the write that would be its `by` if the rename had been linked. */
 export type SwapLinks = ReadonlyMap<string, Dot>
 
-/** A version, and the entry that took its name. */
-interface Replacement {
+/** A version whose content has left its row. */
+interface Loss {
   path: string
-  old: Version
-  next: Entry
-  oldKey: string
-  nextKey: string
+  dot: Dot
+  by: Dot
+  untilMs: number
+  /** The write that took its name. */
+  next: Dot | undefined
+}
+
+/** A loss, and a write that gave the same content to another row. */
+interface Move {
+  loss: Loss
+  arrival: Dot
 }
 
 /**
- * The swaps of the files in these rows, by path. Equal content alone proves nothing, so each file must have received both
- * the content and the modification time of the other, from one writer and at about the same time.
+ * The renames of files in a folder, linked or not. Equal content alone proves nothing, so one row must have received both
+ * the content and the modification time that another gave up, from one writer and at about the same time.
  */
-export async function unlinkedSwapsOf(
-  nodes: Nodes,
-  top: Directory | undefined,
-  rows: ReadonlyMap<string, Row>,
-): Promise<SwapLinks> {
-  const links = new Map<string, Dot>()
-  const own = [...rows].flatMap(([path, row]) => replacementsIn(path, row))
-  if (own.length === 0) return links
+export async function unlinkedSwapsOf(nodes: Nodes, top: Directory | undefined): Promise<SwapLinks> {
+  const moves = await movesOf(nodes, top)
+  const arrivals = new Set(moves.map(({ arrival }) => keyOfDot(arrival)))
+  const successors = new Set(moves.flatMap(({ loss }) => (loss.next ? [keyOfDot(loss.next)] : [])))
 
-  const byKeys = Map.groupBy(own, ({ oldKey, nextKey }) => `${oldKey} ${nextKey}`)
-  const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
+  // `cp -p a b` and an edit of `a` look like a move too. So an edit counts only as a part of a longer series of moves.
+  const isRename = ({ loss: { by, next }, arrival }: Move): boolean => {
+    const wasEdited = next !== undefined && isSameDot(by, next)
+    return !wasEdited || arrivals.has(keyOfDot(by)) || successors.has(keyOfDot(arrival))
+  }
 
-  for await (const [otherPath, row] of searchRows(nodes, top, hasVersions, own[0]!.path)) {
-    for (const other of replacementsIn(otherPath, row)) {
-      const mirrored = byKeys.get(`${other.nextKey} ${other.oldKey}`)?.find((one) => isSameMove(one, other))
-      if (!mirrored) continue
+  // The recorded renames come first, since each version leaves once and each entry arrives once.
+  const recorded = moves.filter(({ loss, arrival }) => isSameDot(loss.by, arrival))
+  const links = new Map(recorded.map(({ loss }) => [keyOfDot(loss.dot), loss.by]))
+  const taken = new Set<string>()
+  for (const { loss, arrival } of moves.filter(isRename)) {
+    if (links.has(keyOfDot(loss.dot)) || taken.has(keyOfDot(arrival))) continue
 
-      links.set(keyOfDot(mirrored.old.dot), other.next.dot)
-      links.set(keyOfDot(other.old.dot), mirrored.next.dot)
-    }
+    links.set(keyOfDot(loss.dot), arrival)
+    taken.add(keyOfDot(arrival))
   }
   return links
 }
 
 /** The row as it would be if the swaps had been linked. */
 export function withSwapsLinked(row: Row, links: SwapLinks): Row {
-  if (links.size === 0) return row
+  if (!row.past.some(({ dot }) => links.has(keyOfDot(dot)))) return row
 
   const past = row.past.map((version) => ({ ...version, by: links.get(keyOfDot(version.dot)) ?? version.by }))
   return { ...row, past }
 }
 
-function replacementsIn(path: string, row: Row): Replacement[] {
-  return row.past.flatMap((old) => {
-    const next = successorOf(row, old)
-    if (!next) return []
-
-    const oldKey = likenessKey(old)
-    const nextKey = likenessKey(next)
-    return oldKey && nextKey && oldKey !== nextKey ? [{ path, old, next, oldKey, nextKey }] : []
+/**
+ * The row with its swaps linked for good, since a purge may delete the versions that prove them. A merge keeps the later
+ * of two end times, so each newly linked version ends a millisecond later.
+ */
+export function withSwapsRecorded(row: Row, links: SwapLinks): Row {
+  const past = row.past.map((version) => {
+    const by = links.get(keyOfDot(version.dot))
+    return by && !isSameDot(by, version.by!) ? { ...version, by, untilMs: version.untilMs + 1 } : version
   })
+  return past.every((version, at) => version === row.past[at]) ? row : { ...row, past }
 }
 
-/** A file's content and modification time. Empty files have no key, since they are all alike. */
-function likenessKey({ item }: Entry): string | undefined {
-  return item.type === 'file' && item.sizeBytes > 0 ? `${item.cid}@${item.mtimeMs}` : undefined
+/** The recorded renames of files, and all other pairs of a loss and an entry that may be one. */
+async function movesOf(nodes: Nodes, top: Directory | undefined): Promise<Move[]> {
+  const losses = await lossesOf(nodes, top)
+  const byEnd = Map.groupBy([...losses.values()].flat(), ({ by }) => keyOfDot(by))
+  const sinceMs = (top?.oldestMs ?? Number.POSITIVE_INFINITY) - saveMs
+
+  const moves: Move[] = []
+  for await (const [path, row] of searchRows(nodes, top, ({ latestMs }) => latestMs >= sinceMs, '')) {
+    for (const entry of [...row.live, ...row.past]) {
+      const { dot, atMs, isCopy } = entry
+      const isAtOnce = ({ by, untilMs }: Loss): boolean =>
+        by.writer === dot.writer && Math.abs(untilMs - atMs) <= saveMs
+
+      const linked = byEnd.get(keyOfDot(dot))?.filter((loss) => loss.path !== path) ?? []
+      const alike = isCopy || linked.length > 0 ? [] : (losses.get(likenessKey(entry))?.filter(isAtOnce) ?? [])
+
+      for (const loss of [...linked, ...alike]) {
+        if (loss.path !== path) moves.push({ loss, arrival: dot })
+      }
+    }
+  }
+
+  // A write cannot have received a version that was written after it.
+  return moves.filter(({ loss, arrival }) => loss.dot.writer !== arrival.writer || loss.dot.count < arrival.count)
 }
 
-function isSameMove(one: Replacement, other: Replacement): boolean {
-  const isSimultaneous = Math.abs(one.next.atMs - other.next.atMs) <= saveMs
-  return one.path !== other.path && one.next.dot.writer === other.next.dot.writer && isSimultaneous
+/** The losses in a folder, by `likenessKey`. Empty files are left out, since they are all alike. */
+async function lossesOf(nodes: Nodes, top: Directory | undefined): Promise<Map<string, Loss[]>> {
+  const losses = new Map<string, Loss[]>()
+  const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
+
+  for await (const [path, row] of searchRows(nodes, top, hasVersions, '')) {
+    for (const version of row.past) {
+      const { dot, by, untilMs } = version
+      const key = likenessKey(version)
+      const next = successorOf(row, version)
+      if (!by || key === '' || isSuspect(version) || (next && likenessKey(next) === key)) continue
+
+      if (!losses.has(key)) losses.set(key, [])
+      losses.get(key)!.push({ path, dot, by, untilMs, next: next?.dot })
+    }
+  }
+  return losses
+}
+
+/** A file's content and modification time, or '' for anything without content. */
+function likenessKey({ item }: Entry): string {
+  return item.type === 'file' && item.sizeBytes > 0 ? `${item.cid}@${item.mtimeMs}` : ''
 }
