@@ -14,10 +14,22 @@ const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
 /** Word and Excel give the old file a name like `~WRL0001.tmp` or `5A3C91F0.tmp`. */
 const asOfficeBackup = /^(~WRL\d+|[\dA-F]{6,8})\.tmp$/
 
+/**
+ * The names that programs give a file until it is complete: hidden or marked ones (`.goutputstream-X1`, `~a.doc`), those
+ * with a telling part (`tmpx1_yz`, `a-temp.pdf`, `a.part`, `new`), and the random ones of sed, perl and Excel.
+ */
+const asTemporary = [
+  /^[.~#]|~$/,
+  /(^|[^a-z])(tmp|temp([^a-z]|$))|(^|\.)(new|part|partial|swp|crdownload|download)$/i,
+  /^(sed[A-Za-z\d]{6}|XX[A-Za-z\d]{6}|[\dA-F]{8})$/,
+]
+
 /** The longest time between the steps of one save. */
 export const saveMs = 10_000
 
 const hasBackupName = (path: string): boolean => asBackup.test(`/${path}`)
+
+export const isTemporaryName = (name: string): boolean => asTemporary.some((pattern) => pattern.test(name))
 
 export const isIntoTrash = (from: string, to: string): boolean => inTrash.test(to) && !inTrash.test(from)
 

@@ -1,7 +1,7 @@
 // Tells an editor's save from a rename of another file onto the same path. The map records both as renames, so the
 // difference is in the file that arrives: a *newcomer* has had a life under a name of its own.
 import { posix } from 'node:path'
-import { isNamedAfter, saveMs } from './discarded-paths.ts'
+import { isNamedAfter, isTemporaryName, saveMs } from './discarded-paths.ts'
 import { isSameDot, keyOfDot } from './entries.ts'
 import { mapLimits } from './limits.ts'
 import type { Nodes } from './nodes.ts'
@@ -17,7 +17,7 @@ interface Tree {
 
 /**
  * The first of these entries of `path` that is a newcomer. A temporary file is none: it is named after the path, or
- * was created within `saveMs` before its rename, and after `grantedMs`.
+ * has a temporary name and was created within `saveMs` before its rename, and after `grantedMs`.
  */
 export async function firstNewcomer(
   tree: Tree,
@@ -32,7 +32,9 @@ export async function firstNewcomer(
     const origin = origins.get(keyOfDot(entry.dot))
     if (!origin || origin.found.isCopy || isNamedAfter(posix.basename(path), posix.basename(origin.path))) continue
 
-    const isEstablished = await existedAt(tree, origin, Math.max(grantedMs, entry.atMs - saveMs))
+    const isEstablished =
+      !isTemporaryName(posix.basename(origin.path)) ||
+      (await existedAt(tree, origin, Math.max(grantedMs, entry.atMs - saveMs)))
     if (isEstablished && !(await isStrandedEdit(tree, path, entry, origin))) return entry
   }
   return undefined
