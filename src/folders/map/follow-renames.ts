@@ -121,7 +121,7 @@ async function withoutUnrelated(
 }
 
 /** The rows with live entries at any depth below a directory, each with a relative path such as `/sub/name`. */
-async function* shownBelow(
+export async function* shownBelow(
   nodes: Nodes,
   directory: Directory | undefined,
   pathPrefix = '',

@@ -9,6 +9,8 @@
 // - The old path is vacant, as above. follow-renames.ts finds the new name, and moves the entries there.
 // - Another file or directory has taken the old path. The functions `movesOf…` work out which entries belong to the one
 //   that has left, and `moveAtOnce` moves them.
+//
+// Afterwards, guests' uploads leave the names that they contest with members (upload-conflicts.ts).
 import type { Edit, EditOptions } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
 import { type Author, editState } from './edits.ts'
@@ -21,6 +23,7 @@ import { editedBefore } from './stranded-edits.ts'
 import { strandedBetween } from './stranded-search.ts'
 import { movesOfUnwritten } from './stranded-unwritten.ts'
 import type { State } from './types.ts'
+import { movesOfUploads } from './upload-conflicts.ts'
 
 /** Supplies the author of the moves. Undefined on a machine that must not change the folder by itself. */
 export type Mover = (() => Author) | undefined
@@ -37,13 +40,13 @@ export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State,
 
   const movedAtOnce = await moveAtOnce(deps, joined, [...editMoves, ...addedMoves], mover)
   const moved = await followRenames(deps, movedAtOnce, stranded, mover)
-  if (outdated.length === 0) return moved
+  if (outdated.length === 0) return await moveUploads(deps, one, moved, mover)
 
   // A deletion normally also ends what the author's own disk has written at the path. Here that could be an entry that
   // has just been moved there. So no write counts as this disk's own, and each deletion ends only the entry it names.
   const author: Author = { ...mover(), isMover: true, disk: { isFromDisk: () => false } }
   const cleaned = await editState(deps, moved, outdated, author)
-  return cleaned.state
+  return await moveUploads(deps, one, cleaned.state, mover)
 }
 
 /**
@@ -73,5 +76,10 @@ export async function editAndFollow(
   const unwrittenMoves = isUnwritten ? await movesOfUnwritten(nodes, states, edits, isUnwritten) : []
 
   const moved = await moveAtOnce(deps, edited.state, [...editMoves, ...addedMoves, ...unwrittenMoves], mover)
-  return { ...edited, state: await followRenames(deps, moved, edited.stranded, mover) }
+  const followed = await followRenames(deps, moved, edited.stranded, mover)
+  return { ...edited, state: await moveUploads(deps, state, followed, mover) }
+}
+
+async function moveUploads(deps: DirectoriesDeps, before: State, now: State, mover: () => Author): Promise<State> {
+  return await moveAtOnce(deps, now, await movesOfUploads(deps.nodes, before.top, now.top), mover)
 }

@@ -17,8 +17,8 @@ import { limits } from '../../core/limits.ts'
 import { givenSize } from '../../core/units.ts'
 import { isNeverShared } from '../../folders/ignore/left-out.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
-import { modeAfter } from '../../folders/map/attributes.ts'
 import { markOf, newMark } from '../../folders/map/item-marks.ts'
+import { uploadModes } from '../../folders/map/upload-conflicts.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import type { Item } from '../../folders/types.ts'
@@ -302,8 +302,8 @@ export class Receiving {
       await this.#requireShared(folder, names, upload, signal)
 
       const item: Item = content
-        ? { type: 'file', ...content, mode: modeAfter(undefined) }
-        : { type: 'folder', mode: 0o755 }
+        ? { type: 'file', ...content, mode: uploadModes.file }
+        : { type: 'folder', mode: uploadModes.folder }
       await folder.state.put([{ names, before: null, item }], { signal, protectsRules: true })
     })
   }

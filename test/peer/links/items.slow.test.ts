@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { Root } from '../../../src/folders/disk/fs/root.ts'
 import { LinkReachability } from '../../../src/peer/links/reachability.ts'
 import { hourMs, householdOf, minuteMs } from '../idle/household.ts'
 
@@ -42,17 +43,18 @@ async function started(t, { isPrivate = false, isLean = false, where = 'here' } 
     await house.run(isOff ? 40_000 : 0)
   }
 
-  const link = async (ref, options) => {
-    const { url } = await house.call(owner.peer.links.create(`f0/${ref}`, options))
-    const stored = () => owner.peer.links.find(url.split('/').at(-1))
+  const link = async (ref, options, at = owner) => {
+    const { url } = await house.call(at.peer.links.create(`f0/${ref}`, options))
+    const stored = () => at.peer.links.find(url.split('/').at(-1))
     const read = async (below = '') => {
-      const cid = await owner.peer.links.shownBy(stored(), {})
-      return (await Array.fromAsync(owner.peer.cat(`${cid}${below}`), (piece) => Buffer.from(piece))).join('')
+      const cid = await at.peer.links.shownBy(stored(), {})
+      return (await Array.fromAsync(at.peer.cat(`${cid}${below}`), (piece) => Buffer.from(piece))).join('')
     }
     const upload = (name) => owner.peer.links.receive(stored(), { name, content: bytesOf(name) }, {})
     const listed = async () => (await Array.fromAsync(owner.peer.links.list())).find((info) => info.url === url)
 
     return {
+      stored,
       read: (below) => house.call(read(below).catch(({ code }) => code)),
       upload: (name) =>
         house.call(
@@ -194,6 +196,15 @@ const stories = {
     act: ({ rename }, at) => rename(at('in/more'), at('in/scan')),
     file: ['in/scan', gone],
   },
+  'a new file that is renamed over it within seconds': {
+    async act({ rename, write, pause }, at) {
+      write(at('in/other.pdf'), 'a stranger')
+      await pause(5_000)
+      rename(at('in/other.pdf'), at('in/scan'))
+    },
+    needsScans: true,
+    file: ['in/scan', gone],
+  },
   'another file that is edited, and renamed over it in two steps': {
     async act({ rename, write, pause }, at) {
       rename(at('in/more'), at('b'))
@@ -218,9 +229,9 @@ const stories = {
   },
   'a save through a temporary file that was shared for a moment': {
     async act({ rename, write, pause }, at) {
-      write(at('in/sedX1'), 'saved briefly')
+      write(at('in/sedX1b9Qz'), 'saved briefly')
       await pause(5_000)
-      rename(at('in/sedX1'), at('in/scan'))
+      rename(at('in/sedX1b9Qz'), at('in/scan'))
     },
     needsScans: true,
     file: ['in/scan', 'saved briefly'],
@@ -490,6 +501,88 @@ test('an upload takes neither the name of an unshared file, nor that of one whic
     paths.map((path) => String(Buffer.from(files.bytesAt(`/f0/in/${path}`)))),
     ['mine', 'mine', 'notes', 'mine', 'album/photo'],
   )
+})
+
+/** One of two contents has the lower CID, so one of these files would lose an ordinary conflict with its upload. */
+const contested = { a: 'b', b: 'a', album: 'mine', empty: 'mine' }
+const afterContest = { ...contested, 'a (2)': 'a', 'b (2)': 'b', 'album (2)/photo': 'album/photo' }
+
+async function uploadContested({ house, owner }, { upload, stored }) {
+  for (const name of ['a', 'b', 'album/photo']) assert.equal(await upload(name), 'ok')
+  await house.call(owner.peer.links.receive(stored(), { name: 'empty' }, {}))
+}
+
+async function assertUploadsLost(house, members = house) {
+  for (const { peer, disks } of members) {
+    const { files } = disks[0]
+    const textAt = (path) => String(Buffer.from(files.bytesAt(`/f0/in/${path}`) ?? []))
+    assert.deepEqual(Object.fromEntries(Object.keys(afterContest).map((path) => [path, textAt(path)])), afterContest)
+    assert.ok(files.nodeAt('/f0/in/empty (2)'))
+    assert.deepEqual((await house.call(Array.fromAsync(peer.folders.status('f0'))))[0].conflicts, [])
+  }
+}
+
+for (const isPrivate of [false, true])
+  test(`an upload loses its name to what an absent member has saved (private: ${isPrivate})`, async (t) => {
+    const peers = await started(t, { isPrivate, where: 'there' })
+    const { house, user, change, link } = peers
+    const [, laptop] = house
+    await change(({ write }) => write('in/other', 'other'))
+    const inbox = await link('in', { upload: true })
+
+    await house.call(house.cluster.stop(laptop.sim))
+    for (const [name, text] of Object.entries(contested)) user.write(`in/${name}`, text)
+    await uploadContested(peers, inbox)
+    await house.run(minuteMs)
+    const toUploads = [await link('in/a'), await link('in/b')]
+
+    await house.cluster.startAll([laptop.sim])
+    await house.run(5 * minuteMs)
+
+    await assertUploadsLost(house)
+    assert.deepEqual(await Array.fromAsync(toUploads, ({ read }) => read()), ['a', 'b'])
+  })
+
+test('an upload loses its name to what this machine saves in the same instant', async (t) => {
+  const peers = await started(t)
+  const { house, owner, user, files, change, link } = peers
+  await change(({ write }) => write('in/other', 'other'))
+  const inbox = await link('in', { upload: true })
+
+  await house.call(house.cluster.stop(house[1].sim))
+
+  // The uploads do not see these files, as if they were saved right after the check.
+  files.losesEvent = () => true
+  for (const [name, text] of Object.entries(contested)) user.write(`in/${name}`, text)
+  const check = t.mock.method(Root.prototype, 'has', async () => false)
+  await uploadContested(peers, inbox)
+  check.mock.restore()
+  await house.run(2 * hourMs)
+
+  await assertUploadsLost(house, [owner])
+})
+
+test('an upload loses its name to a member that has shared and linked its file while apart', async (t) => {
+  const peers = await started(t, { where: 'there' })
+  const { house, owner, user, change, link } = peers
+  const [, laptop] = house
+  await change(({ write }) => write('in/other', 'other'))
+  const inbox = await link('in', { upload: true })
+
+  await house.call(house.cluster.stop(laptop.sim))
+  await uploadContested(peers, inbox)
+  await house.call(house.cluster.stop(owner.sim))
+
+  await house.cluster.startAll([laptop.sim])
+  for (const [name, text] of Object.entries(contested)) user.write(`in/${name}`, text)
+  await house.run(minuteMs)
+  const toOwn = [await link('in/a', {}, laptop), await link('in/b', {}, laptop)]
+
+  await house.cluster.startAll([owner.sim])
+  await house.run(5 * minuteMs)
+
+  await assertUploadsLost(house)
+  assert.deepEqual(await Array.fromAsync(toOwn, ({ read }) => read()), ['b', 'a'])
 })
 
 const firstSeed = Number(process.env.POTLUCK_TEST_SEED ?? 1)

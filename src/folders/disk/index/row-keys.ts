@@ -51,7 +51,8 @@ export class RowKeys {
 export function unstoredKey(entry: IndexEntry | undefined): string | undefined {
   if (entry?.item.type !== 'file') return undefined
   const { path, item, stat, losses } = entry
-  const isUnstored = (item.mode !== stat.mode && item.mode !== 0o644) || losses?.includes('date')
+  const permissions = item.mode & 0o777
+  const isUnstored = (permissions !== stat.mode && permissions !== 0o644) || losses?.includes('date')
   return isUnstored ? `unstored/${hashOf(`${item.cid}`)}/${hashOf(path)}` : undefined
 }
 

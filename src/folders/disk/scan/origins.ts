@@ -54,7 +54,7 @@ export class Origins {
   /** The keys that find an entry without its inode. It needs them only if the disk may lose its mode or time. */
   #likenessKeys(path: string, { item, stat, losses }: IndexEntry, volume: Inspected['volume']): string[] {
     if (item.type === 'link') return []
-    const mayLoseMode = !volume.modes || item.mode !== stat.mode
+    const mayLoseMode = !volume.modes || (item.mode & 0o777) !== stat.mode
     const mayLoseTime = volume.timeStepMs > 1
     if (!mayLoseMode && !mayLoseTime) return []
 
