@@ -115,6 +115,7 @@ export interface CloneRange {
 /** While a lease is held, no block written or touched under it is collected. An `isCache` lease is the exception. */
 export interface Lease extends Disposable {
   readonly reason: string
+  readonly isCache?: boolean
   /** Bytes that became held (see HeldBytes) because this lease's writers wrote or touched them. */
   readonly newBytes: number
 }
@@ -134,6 +135,14 @@ export interface LeaseOptions {
    * read blocks displace them.
    */
   isLasting?: boolean
+  /** The blocks may be acknowledged without a pin, so automatic garbage collections keep them for a day. */
+  isUnpinned?: boolean
+}
+
+/** A fetch whose blocks survive automatic garbage collections for a week, unless it is finished or canceled. */
+export interface UnfinishedFetch {
+  /** Never rejects. */
+  end(outcome: 'finished' | 'canceled' | 'interrupted', fetchedBytes: number): Promise<void>
 }
 
 export interface BlockStore extends BlockReader {
@@ -155,6 +164,8 @@ export interface BlockStore extends BlockReader {
   /** Like `unverified`, in a borrowed buffer that the caller must release; undefined if that is not possible. */
   lendUnverified?(cid: CID): Promise<LentMemory | undefined>
   lease(reason: string, options?: LeaseOptions): Lease
+  /** `purpose` tells apart the fetches of one root: finishing one does not end the others. */
+  beginFetch?(purpose: string, root: CID): UnfinishedFetch | undefined
   /** A writer whose blocks live at least as long as the lease. */
   writer(lease: Lease): BlockWriter
 }

@@ -12,6 +12,7 @@ test('garbage is collected before a claim is refused, and a disk that stays full
   const disk = { freeBytes: 0, garbageBytes: 5e9, collections: 0 }
   const store = {
     garbage: () => ({ bytes: disk.garbageBytes }),
+    room: { make: async () => false },
     gc: async () => Object.assign(disk, { freeBytes: 5e9, garbageBytes: 0, collections: disk.collections + 1 }),
   }
   const space = async () => ({ totalBytes: 1e10, freeBytes: disk.freeBytes })
@@ -39,7 +40,7 @@ for (const [first, second, code] of [
       const space = async () => ({ totalBytes: 100, freeBytes: disk.freeBytes, reserveBytes: 0 })
       const headroom = new Headroom({
         space,
-        store: { garbage: () => ({ bytes: 0 }) },
+        store: { garbage: () => ({ bytes: 0 }), room: { make: async () => false } },
         pendingWrites,
         clock,
         log: silentLog,

@@ -133,9 +133,10 @@ export class HolderSpace {
     return this.#deps.storedBytes?.()
   }
 
-  async diskFreeBytes(): Promise<number> {
+  /** With `neededBytes`, blocks in a grace period yield their space if necessary. Without, they count as free. */
+  async diskFreeBytes(neededBytes?: number): Promise<number> {
     // Without a measurement no limit applies, and the write itself fails on a full disk.
-    return (await this.#deps.diskFreeBytes?.().catch(() => undefined)) ?? Number.POSITIVE_INFINITY
+    return (await this.#deps.diskFreeBytes?.(neededBytes).catch(() => undefined)) ?? Number.POSITIVE_INFINITY
   }
 
   verdict(needBytes: number): Verdict {

@@ -21,13 +21,14 @@ export interface SweepDeps extends Pick<MarkPhaseDeps, 'catalog'> {
   count: HeldCount | undefined
 }
 
-type Action = 'keep' | 'keep for lease' | 'delete' | 'set held' | 'clear held'
+type Action = 'keep' | 'keep for lease' | 'keep for grace' | 'delete' | 'set held' | 'clear held'
 
 export class BlockSweep {
   readonly #deps: SweepDeps
   readonly #marking: MarkPhase
   /** Blocks of this generation and later ones are kept: they are new, or a lease protects them. */
   readonly #leaseThreshold: number
+  readonly #hasGrace: (key: Uint8Array) => boolean
   /** Keys to delete or update, gathered across batches because every transaction rewrites the catalog's upper pages. */
   readonly #pendingKeys: Uint8Array[] = []
   /** The deleted blocks, and their bytes. */
@@ -35,8 +36,11 @@ export class BlockSweep {
   bytes = 0
   /** Bytes that only a lease kept. */
   leasedBytes = 0
+  /** Bytes that only a grace period kept, apart from leases. */
+  graceBytes = 0
 
-  constructor(deps: SweepDeps, marking: MarkPhase, leaseThreshold: number) {
+  constructor(deps: SweepDeps, marking: MarkPhase, leaseThreshold: number, hasGrace: (key: Uint8Array) => boolean) {
+    this.#hasGrace = hasGrace
     this.#deps = deps
     this.#marking = marking
     this.#leaseThreshold = leaseThreshold
@@ -68,6 +72,7 @@ export class BlockSweep {
   #classify(listed: Listed): void {
     const action = this.#actionFor(listed)
     if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
+    else if (action === 'keep for grace') this.graceBytes += ownBytesOf(listed.entry)
     else if (action !== 'keep') this.#pendingKeys.push(listed.key)
   }
 
@@ -93,13 +98,15 @@ export class BlockSweep {
     const isLoose = loose?.keeps(key) === true
     const isOutOfScope = !isMarked && mayDelete?.(key) === false
     const isKept = isMarked || isLoose || isOutOfScope || recent?.keeps(key)
-    if (!isKept && !this.#isLeased(key, entry)) return 'delete'
+    const isInGrace = !isKept && this.#hasGrace(key)
+    if (!isKept && !isInGrace && !this.#isLeased(key, entry)) return 'delete'
 
     // The block stays. Correct its `held` flag, if it is known which roots are held.
     const isHeld = isLoose || this.#marking.isHeld(key) || this.#isHeldByLease(entry)
     const isHeldFlagWrong = heldCount !== undefined && isHeld !== catalog.countsAsHeld(entry)
     if (isHeldFlagWrong) return isHeld ? 'set held' : 'clear held'
 
+    if (isInGrace) return 'keep for grace'
     return isKept ? 'keep' : 'keep for lease'
   }
 

@@ -18,6 +18,8 @@ export interface Counts {
   uncollectedBytes: number
   /** The part of `uncollectedBytes` that was only cached for reading (cache.ts). */
   cachedBytes: number
+  /** Bytes that only a grace period (grace.ts) kept at the last collection, plus those that have entered one since. */
+  graceBytes: number
   /** The running total of new blocks and recorded locations. It never falls, so it shows whether any was added. */
   additions: number
 }
@@ -43,6 +45,7 @@ const countNames = [
   'lostBytes',
   'uncollectedBytes',
   'cachedBytes',
+  'graceBytes',
   'additions',
 ] as const
 const diskPrefix = 'disk:'

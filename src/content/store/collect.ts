@@ -10,6 +10,7 @@
 //   - blocks under a lease that was open at the start, which have at least that lease's generation. They stay even if
 //     the lease ends meanwhile, because its pin may come too late for the marking;
 //   - loose blocks, which are kept on their own, without a root (see `LooseBlocks`);
+//   - blocks in a grace period (grace.ts);
 //   - blocks that a mount has read recently, that may be below a lost node, or that were rescued after the loss of the
 //     catalog.
 //
@@ -23,6 +24,7 @@ import type { Reporting } from '../../core/progress.ts'
 import { BlockSweep, type SweepDeps } from './block-sweep.ts'
 import type { Catalog } from './catalog.ts'
 import type { GcRoots, Root } from './gc-roots.ts'
+import type { Grace } from './grace.ts'
 import { storeLimits } from './limits.ts'
 import { MarkPhase, type MarkPhaseDeps } from './mark-phase.ts'
 import { seededHash } from './mark-sets.ts'
@@ -41,14 +43,15 @@ export interface Collected {
 export interface CollectDeps extends MarkPhaseDeps, SweepDeps {
   pins: GcRoots
   whole: WholeDags
+  grace: Pick<Grace, 'mark'>
   /** The generation of the oldest lease; undefined if there is none. */
   oldestLease: () => number | undefined
 }
 
 export interface CollectOptions extends Abortable, Reporting {
   /**
-   * True if the user requested the collection. Only then does it delete loose blocks, and blocks whose roots were lost
-   * with a catalog.
+   * True if the user requested the collection. Only then does it delete loose blocks, blocks in a grace period, and
+   * blocks whose roots were lost with a catalog.
    */
   isRequested?: boolean
 }
@@ -63,6 +66,12 @@ export interface Leased {
   collection: number
 }
 
+/** The unneeded blocks that a collection had to keep. */
+export interface Spared {
+  leased: Leased
+  graceBytes: number
+}
+
 /** The generation in which blocks count as first stored if they were recovered after the loss of the catalog. */
 const recoveredGeneration = 0
 
@@ -72,7 +81,7 @@ function flushCatalog(catalog: Catalog): Promise<void> {
 }
 
 /** Collects once. It can be stopped at any moment. */
-export async function collect(deps: CollectDeps, options: CollectOptions): Promise<Collected & { leased: Leased }> {
+export async function collect(deps: CollectDeps, options: CollectOptions): Promise<Collected & Spared> {
   const { catalog, pins, count: heldCount } = deps
   const isRequested = options.isRequested === true
 
@@ -86,6 +95,7 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   using _collecting = deps.whole.beginCollection()
   await flushCatalog(catalog)
 
+  const hasGrace = await deps.grace.mark(deps, options)
   const marking = new MarkPhase(deps, seededHash(newGeneration), options)
   const incomplete = await markRoots(deps, marking)
   await updateLosses(deps, marking, leaseThreshold)
@@ -95,16 +105,16 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   const keepsRecovered = catalog.isRecovered && !isRequested
   if (keepsRecovered) marking.protectedUpTo = Math.max(marking.protectedUpTo, recoveredGeneration)
 
-  const sweep = new BlockSweep(deps, marking, leaseThreshold)
+  const sweep = new BlockSweep(deps, marking, leaseThreshold, hasGrace)
   await sweep.run(options)
 
   const haveFlagsChanged = updateCatalogFlags(deps, { isRequested })
   if (haveFlagsChanged) await flushCatalog(catalog)
   heldCount?.done()
 
-  const { blocks, bytes, leasedBytes } = sweep
+  const { blocks, bytes, leasedBytes, graceBytes } = sweep
   const leased = { bytes: leasedBytes, threshold: leaseThreshold, collection: newGeneration }
-  return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased }
+  return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased, graceBytes }
 }
 
 /** Notes in the catalog what a complete collection has achieved. Returns true if a flag has changed. */

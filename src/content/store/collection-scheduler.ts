@@ -12,13 +12,13 @@ import { counted, formatSize } from '../../core/units.ts'
 import { cacheBound } from './cache.ts'
 import type { Collected } from './collect.ts'
 import { type LastCollection, nextCollectionMs, pauseFactor, pressure } from './collection-timing.ts'
-import type { DiskSpace } from './disk-space.ts'
+import { type DiskSpace, spareOf } from './disk-space.ts'
 import type { Garbage } from './garbage.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
 export interface CollectionSchedulerDeps {
-  store: Pick<Store, 'gc' | 'finishDeletions' | 'usage' | 'garbage' | 'cache'>
+  store: Pick<Store, 'gc' | 'finishDeletions' | 'usage' | 'garbage' | 'cache' | 'room'>
   /** Measures the space of the store's disk. */
   space: () => Promise<DiskSpace>
   clock: Clock
@@ -113,6 +113,7 @@ export class CollectionScheduler extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const space = await this.#deps.space()
+    if (spareOf(space) === 0) await this.#deps.store.room.make(1)
     signal.throwIfAborted()
 
     const ownBytes = this.#ownBytes()

@@ -30,6 +30,25 @@ export async function blockSpace(peer: {
   return (await peer.store.disks.space()) ?? (await peer.home.space())
 }
 
+interface WithRoom {
+  store: { room: { yieldingBytes: number; make(neededBytes: number): Promise<unknown> } }
+}
+
+/**
+ * `blockSpace` for a decision whether content fits. Blocks in a grace period are first deleted if `neededBytes` do not
+ * fit otherwise. Without `neededBytes`, they count as free.
+ */
+export async function spaceFor(
+  peer: Parameters<typeof blockSpace>[0] & WithRoom,
+  neededBytes?: number,
+): Promise<DiskSpace> {
+  const { room } = peer.store
+  if (neededBytes !== undefined) await room.make(neededBytes)
+
+  const space = await blockSpace(peer)
+  return neededBytes === undefined ? { ...space, freeBytes: space.freeBytes + room.yieldingBytes } : space
+}
+
 export async function diskSpace(directory: string): Promise<DiskSpace> {
   return spaceOf(await statfs(directory))
 }

@@ -2,7 +2,7 @@
 // that survived it only because of leases (which protect the blocks of running operations). Garbage that removed roots
 // leave behind is not included.
 import type { Catalog } from './catalog.ts'
-import type { Leased } from './collect.ts'
+import type { Leased, Spared } from './collect.ts'
 
 /** What a collection might free. */
 export interface Garbage {
@@ -32,7 +32,7 @@ export class GarbageEstimate {
   }
 
   /** Runs a collection and resets the estimate. */
-  async collect<T extends { leased: Leased }>(collect: () => Promise<T>): Promise<T> {
+  async collect<T extends Spared>(collect: () => Promise<T>): Promise<T> {
     const catalog = this.#catalog
     const countsBefore = { ...catalog.counts }
     const collected = await collect()
@@ -41,6 +41,7 @@ export class GarbageEstimate {
     await catalog.change(() => {
       catalog.counts.uncollectedBytes += collected.leased.bytes - countsBefore.uncollectedBytes
       catalog.counts.cachedBytes -= countsBefore.cachedBytes
+      catalog.counts.graceBytes += collected.graceBytes - countsBefore.graceBytes
     })
     this.#leased = collected.leased
     return collected

@@ -14,12 +14,13 @@ export class StoreLease implements Lease {
   readonly isHeldNext: boolean
   readonly isCache: boolean
   readonly isLasting: boolean
+  readonly isUnpinned: boolean
   newBytes = 0
   readonly #end: (lease: StoreLease) => void
 
   constructor(
     reason: string,
-    { isHeld = false, isHeldNext = false, isCache = false, isLasting = false }: LeaseOptions,
+    { isHeld = false, isHeldNext = false, isCache = false, isLasting = false, isUnpinned = false }: LeaseOptions,
     { generation, end }: { generation: number; end: (lease: StoreLease) => void },
   ) {
     this.reason = reason
@@ -28,6 +29,7 @@ export class StoreLease implements Lease {
     this.isHeldNext = isHeldNext
     this.isCache = isCache
     this.isLasting = isLasting
+    this.isUnpinned = isUnpinned
     this.#end = end
   }
 

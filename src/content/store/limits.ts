@@ -2,7 +2,7 @@
 // src/core/limits.ts and src/core/times.ts. The *catalog* is the store's database, and a *collection* is a garbage
 // collection. A *location* is a place in a user's file that contains a block. A *scrub* verifies all blocks over time.
 
-import { KiB, MiB } from '../../base/quantities.ts'
+import { dayMs, KiB, MiB } from '../../base/quantities.ts'
 
 export const storeLimits = {
   /** The most changes of rows and roots that can wait in memory for a later commit. Every range read scans them all. */
@@ -18,6 +18,10 @@ export const storeLimits = {
   garbageUnderPressureBytes: 16 * MiB,
   /** When space is ample, less garbage than this does not trigger a collection. */
   garbageWithoutPressureBytes: 256 * MiB,
+  /** Rows of unpinned writes that a collection reads at a time. One row lists the blocks of a whole commit. */
+  graceRowsBatch: 64,
+  /** While blocks are in a grace period, writers measure the free space each time they have stored this much. */
+  graceCheckBytes: MiB,
   /** The size of the cache for content that is only read: enough for a web site or an album, and small on any disk. */
   cacheBytesMax: 256 * MiB,
   /** The default of `cache.size`: a film or some hundred photos, and under 2% of a small laptop's disk. */
@@ -103,6 +107,10 @@ export const storeLimits = {
 } as const
 
 export const storeTimes = {
+  /** How long a write without a pin is kept: long enough for a program that pins its root at the end. */
+  writeGraceMs: dayMs,
+  /** How long the blocks of an unfinished fetch are kept: as long as the partial file of a `get`. */
+  fetchGraceMs: 7 * dayMs,
   /**
    * Deferred changes are committed once no further change has been deferred for this long. The delay is short enough
    * that the disk is still spinning.

@@ -7,10 +7,9 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import type { PreparedRows, Table, TransactionalTable } from '../../core/ports.ts'
+import type { PreparedRows, TransactionalTable } from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
-import { storeLimits } from './limits.ts'
-import { CatalogTable } from './table.ts'
+import { CatalogTable, deleteRows, hasRows, rowBatches } from './table.ts'
 
 const rowOf = (multihash: Uint8Array): string => Buffer.from(multihash).toString('base64url')
 
@@ -77,7 +76,7 @@ export class LooseBlocks {
 
   /** The CIDs under which the loose blocks were put, as bytes. No transaction stays open while the caller waits. */
   *list(): Generator<Uint8Array> {
-    for (const batch of batchesOf(this.#kept)) {
+    for (const batch of rowBatches(this.#kept)) {
       for (const [, cid] of batch) yield cid
     }
   }
@@ -85,7 +84,7 @@ export class LooseBlocks {
   /** The number and size of the loose blocks, other than those for which `isExcepted` is true. */
   async measure(isExcepted: (multihash: Uint8Array) => boolean, { signal }: Abortable): Promise<LooseSize> {
     const size = { blocks: 0, bytes: 0 }
-    for (const batch of batchesOf(this.#kept)) {
+    for (const batch of rowBatches(this.#kept)) {
       for (const [row] of batch) {
         const multihash = Buffer.from(row, 'base64url')
         const entry = this.#catalog.listed(multihash)
@@ -103,15 +102,15 @@ export class LooseBlocks {
 
   /** Runs a collection. If the user requested it, all loose blocks lose their protection first. */
   async during<T extends Collected>({ isRequested }: { isRequested: boolean }, collect: () => Promise<T>): Promise<T> {
-    if (isRequested) await removeRows(this.#kept, batchesOf(this.#kept))
+    if (isRequested) await deleteRows(this.#kept, rowBatches(this.#kept))
 
-    const pendingDeletions = [...batchesOf(this.#deleted)]
+    const pendingDeletions = [...rowBatches(this.#deleted)]
     const collected = await collect()
 
     // A deletion stays pending if a lease protected its block from this collection.
     const { threshold } = collected.leased
     const handledDeletions = pendingDeletions.map((batch) => batch.filter(([row]) => !this.#isLeased(row, threshold)))
-    await removeRows(this.#deleted, handledDeletions)
+    await deleteRows(this.#deleted, handledDeletions)
     return collected
   }
 
@@ -121,32 +120,10 @@ export class LooseBlocks {
   }
 }
 
-type Batch = [row: string, cid: Uint8Array][]
-
-function hasRows(table: Table): boolean {
-  return [...table.range({ limit: 1 })].length > 0
-}
-
 function prepareMove(cid: CID, from: TransactionalTable, to: TransactionalTable): PreparedRows {
   const row = rowOf(cid.multihash.bytes)
   const steps = [from.prepare([{ delete: row }]), to.prepare([{ put: row, value: cid.bytes }])]
   return () => {
     for (const step of steps) step()
   }
-}
-
-function* batchesOf(table: Table): Generator<Batch> {
-  let from = ''
-  for (;;) {
-    const batch = [...table.range({ from, limit: storeLimits.collectBatchBlocks })]
-    if (batch.length === 0) return
-
-    // '!' sorts before every character of base64url.
-    from = `${batch.at(-1)![0]}!`
-    yield batch
-  }
-}
-
-async function removeRows(table: Table, batches: Iterable<Batch>): Promise<void> {
-  for (const batch of batches) await table.write(batch.map(([row]) => ({ delete: row })))
 }

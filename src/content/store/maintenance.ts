@@ -14,6 +14,7 @@ import type { Disks } from './disks/disks.ts'
 import type { SpreadFiles } from './disks/spread-files.ts'
 import type { GarbageEstimate } from './garbage.ts'
 import type { GcRoots } from './gc-roots.ts'
+import type { Grace } from './grace.ts'
 import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
 import { markAll, measureUnpinned } from './mark-only.ts'
 import type { MarkPhase } from './mark-phase.ts'
@@ -25,6 +26,7 @@ type StoreParts = CollectDeps['reader'] & {
   pins: GcRoots
   aliases: Aliases
   loose: LooseBlocks
+  grace: Grace
   whole: WholeDags
   cache: Cache
   disks: Disks
@@ -84,7 +86,10 @@ export class StoreMaintenance {
       const count = jointCount(this.#heldCounters)
       const { recent } = this.#store.cache
       const isRequested = options.isRequested === true
-      if (isRequested) recent.shrinkTo(0)
+      if (isRequested) {
+        recent.shrinkTo(0)
+        await this.#store.grace.end()
+      }
 
       // Three parts wrap the collection, listed from the innermost to the outermost:
       // - `recent` afterwards removes the evicted blocks from its index.
@@ -151,7 +156,7 @@ export class StoreMaintenance {
 
   #collectDeps(): Omit<CollectDeps, 'count'> & { loose: LooseBlocks; files: SpreadFiles } {
     const { store, catalog, files, linksOf, isChunkOf, oldestLease } = this.#deps
-    const { pins, aliases, loose, whole } = store
-    return { catalog, files, pins, aliases, loose, whole, reader: store, linksOf, isChunkOf, oldestLease }
+    const { pins, aliases, loose, grace, whole } = store
+    return { catalog, files, pins, aliases, loose, grace, whole, reader: store, linksOf, isChunkOf, oldestLease }
   }
 }

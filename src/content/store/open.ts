@@ -28,6 +28,7 @@ import type {
   Losses,
   Passing,
   TransactionalTable,
+  UnfinishedFetch,
 } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { adoptFiles, type StorePlace } from './adopt.ts'
@@ -48,6 +49,8 @@ import { isPack } from './file-ids.ts'
 import { FreshBlocks } from './fresh-blocks.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
+import { Grace } from './grace.ts'
+import { GraceRoom } from './grace-room.ts'
 import { HashThreads } from './hash-threads.ts'
 import { StoreLease } from './lease.ts'
 import { storeLimits, storeTimes } from './limits.ts'
@@ -122,6 +125,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly cache: Cache
   /** The blocks that an application has put through the blockstore API. They belong to no root. */
   readonly loose: LooseBlocks
+  /** Keeps unpinned writes and unfinished fetches for a while. */
+  readonly grace: Grace
+  readonly room: GraceRoom
   /** Maps encrypted blocks to the local plaintext from which they can be recreated. */
   readonly aliases: Aliases
   readonly disks: Disks
@@ -141,7 +147,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #maintenance: StoreMaintenance
   readonly #log: Log
   readonly #leases = new Set<StoreLease>()
-  readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
+  readonly #endLease = (lease: StoreLease): void => {
+    if (this.#leases.delete(lease) && lease.isUnpinned) this.grace.detachFromLeases()
+  }
   readonly #garbage: GarbageEstimate
   readonly #lossListeners = new Set<(cid?: CID) => void>()
   readonly #closing = new AbortController()
@@ -179,7 +187,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#passing = new PassingReader({ catalog, files, clock })
     this.#fresh = new FreshBlocks(clock)
 
-    this.cache = new Cache({ catalog, clock, log, collect: () => this.gc({ signal: this.#closing.signal }) })
+    const collect = (): Promise<Collected> => this.gc({ signal: this.#closing.signal })
+    this.cache = new Cache({ catalog, clock, log, collect })
+    this.grace = new Grace({ catalog, clock, log })
+    this.room = new GraceRoom({ grace: this.grace, counts: catalog.counts, collect, log })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
     this.loose = new LooseBlocks(catalog, () => this.#oldestLease())
     this.#garbage = new GarbageEstimate(catalog)
@@ -317,6 +328,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return lease
   }
 
+  beginFetch(purpose: string, root: CID): UnfinishedFetch {
+    return this.grace.beginFetch(purpose, root)
+  }
+
   writer(lease: Lease): BlockWriter {
     const leased = lease as StoreLease
     if (!this.#leases.has(leased)) throw new Error('cannot create a block writer: its lease has ended')
@@ -328,6 +343,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       references: this.references,
       leased,
       fresh: leased.isHeldNext ? this.#fresh : undefined,
+      grace: leased.isUnpinned ? this.grace : undefined,
+      room: leased.isCache ? undefined : this.room,
       log: this.#log,
       onCloned: () => this.#maintenance.tidySoon(),
     })
@@ -433,7 +450,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   garbage(): Garbage {
-    const bytes = this.#garbage.bytes(this.#oldestLease())
+    const { graceBytes } = this.#catalog.counts
+    const expiredBytes = graceBytes > 0 && this.grace.hasExpired ? graceBytes : 0
+    const bytes = this.#garbage.bytes(this.#oldestLease()) + expiredBytes
     return { bytes, isCacheFull: this.cache.isFull, pinsRemoved: this.pins.removed, rootsReplaced: this.pins.replaced }
   }
 

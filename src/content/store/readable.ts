@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { useFallback } from '../../base/failures.ts'
 import { type Block, type LentMemory, requireKnownHash } from '../../core/block.ts'
-import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing } from '../../core/ports.ts'
+import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing, UnfinishedFetch } from '../../core/ports.ts'
 import type { BlockMemory } from './block-memory.ts'
 import type { Catalog } from './catalog.ts'
 import { referenceChanged } from './errors.ts'
@@ -66,6 +66,10 @@ export class ReadableBlocks implements BlockStore {
 
   lease(reason: string, options?: LeaseOptions): Lease {
     return this.#deps.store.lease(reason, options)
+  }
+
+  beginFetch(purpose: string, root: CID): UnfinishedFetch | undefined {
+    return this.#deps.store.beginFetch?.(purpose, root)
   }
 
   writer(lease: Lease): BlockWriter {

@@ -2,9 +2,10 @@
 // told apart by a prefix, so that opening one costs nothing.
 import { copyOf } from '../../base/bytes.ts'
 import { limits } from '../../core/limits.ts'
-import type { Deferrable, PreparedRows, TableOperation, TransactionalTable } from '../../core/ports.ts'
+import type { Deferrable, PreparedRows, Table, TableOperation, TransactionalTable } from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { StoreError } from './errors.ts'
+import { storeLimits } from './limits.ts'
 
 export class CatalogTable implements TransactionalTable {
   readonly #catalog: Catalog
@@ -58,4 +59,27 @@ export class CatalogTable implements TransactionalTable {
         `a key of ${sizeBytes} bytes is too long for a table; the limit is ${limits.tableKeyBytesMax}`,
       )
   }
+}
+
+export type RowBatch = [row: string, value: Uint8Array][]
+
+export function hasRows(table: Table, bounds: { to?: string } = {}): boolean {
+  return [...table.range({ ...bounds, limit: 1 })].length > 0
+}
+
+/** The rows of a table whose keys are printable and have no spaces. No transaction stays open between batches. */
+export function* rowBatches(table: Table, bounds: { to?: string; limit?: number } = {}): Generator<RowBatch> {
+  let from = ''
+  for (;;) {
+    const batch = [...table.range({ limit: storeLimits.collectBatchBlocks, ...bounds, from })]
+    if (batch.length === 0) return
+
+    // '!' sorts before every other character of a key.
+    from = `${batch.at(-1)![0]}!`
+    yield batch
+  }
+}
+
+export async function deleteRows(table: Table, batches: Iterable<RowBatch>): Promise<void> {
+  for (const batch of batches) await table.write(batch.map(([row]) => ({ delete: row })))
 }

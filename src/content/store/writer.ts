@@ -30,6 +30,8 @@ import { type Entry, isBrokenReference } from './entry.ts'
 import { diskGone, isUnreadable, StoreError, writeError } from './errors.ts'
 import { tagOf } from './file-ids.ts'
 import type { FreshBlocks } from './fresh-blocks.ts'
+import type { Grace } from './grace.ts'
+import type { GraceRoom } from './grace-room.ts'
 import { storeLimits } from './limits.ts'
 import { uses } from './locations.ts'
 import { applyPendingBlock, type PendingBlock } from './pending-block.ts'
@@ -52,6 +54,9 @@ export interface WriterDeps {
   leased: { readonly generation: number; readonly isHeld: boolean; readonly isCache?: boolean; newBytes: number }
   /** Learns of the large blocks that this writer has made durable. */
   fresh?: Pick<FreshBlocks, 'note'> | undefined
+  /** Set if the written and touched blocks get a grace period. */
+  grace?: Pick<Grace, 'noteWritten'> | undefined
+  room?: Pick<GraceRoom, 'beforeWrite'> | undefined
   /** Called when blocks may have moved from an older clone to a new one. */
   onCloned?: () => void
 }
@@ -64,6 +69,8 @@ export class StoreWriter implements BlockWriter {
   readonly #references: WriterDeps['references']
   readonly #leased: WriterDeps['leased']
   readonly #fresh: WriterDeps['fresh']
+  readonly #grace: WriterDeps['grace']
+  readonly #room: WriterDeps['room']
   readonly #onCloned: (() => void) | undefined
 
   /** Files that have changed since their earlier locations were recorded. */
@@ -90,7 +97,7 @@ export class StoreWriter implements BlockWriter {
   /** Resolves when a file write or a commit ends, which may make room for further blocks. */
   #progress = Promise.withResolvers<void>()
 
-  constructor({ catalog, files, reader, references, leased, fresh, log, onCloned }: WriterDeps) {
+  constructor({ catalog, files, reader, references, leased, fresh, grace, room, log, onCloned }: WriterDeps) {
     this.#log = log
     this.#catalog = catalog
     this.#files = files
@@ -98,6 +105,8 @@ export class StoreWriter implements BlockWriter {
     this.#references = references
     this.#leased = leased
     this.#fresh = fresh
+    this.#grace = grace
+    this.#room = room
     this.#onCloned = onCloned
   }
 
@@ -108,6 +117,8 @@ export class StoreWriter implements BlockWriter {
   async put(block: Block, options: Abortable = {}): Promise<void> {
     if (await this.#isAlreadyStored(block, options)) return
 
+    const makingRoom = this.#room?.beforeWrite(block.bytes.byteLength)
+    if (makingRoom) await abortable(makingRoom, options.signal)
     if (this.#isFull()) await this.#waitForRoom(options)
     // The writer may have been disposed of during the wait, and would then never commit this block.
     this.#throwFailure()
@@ -239,6 +250,7 @@ export class StoreWriter implements BlockWriter {
   /** True if touching the block would change nothing. A writer that only caches protects no blocks. */
   #isAlreadyProtected({ generation, held }: Entry): boolean {
     if (this.#leased.isCache) return true
+    if (this.#grace) return false
 
     const current = this.#catalog.generation
     if (generation < current) return false
@@ -392,7 +404,7 @@ export class StoreWriter implements BlockWriter {
   /** Within a transaction: lists the blocks and locations of a batch. Returns the files that are no longer needed. */
   #listBatch(batch: Batch): FileName[] {
     const catalog = this.#catalog
-    const heldBefore = catalog.counts.heldBytes
+    const { heldBytes: heldBefore, uncollectedBytes: uncollectedBefore } = catalog.counts
 
     const unneeded = batch.blocks.flatMap((pending) => {
       const packed = pending.kind === 'inline' ? batch.packed.get(pending) : undefined
@@ -403,6 +415,10 @@ export class StoreWriter implements BlockWriter {
       if (hasFileChanged) this.#changedPaths.add(reference.path)
     }
 
+    this.#grace?.noteWritten(
+      batch.blocks.map(({ key }) => key),
+      Math.max(0, catalog.counts.uncollectedBytes - uncollectedBefore),
+    )
     batch.newBytes = catalog.counts.heldBytes - heldBefore
     this.#leased.newBytes += batch.newBytes
     batch.writeRows?.()

@@ -103,6 +103,11 @@ export class Storage {
     })
   }
 
+  /** After a file has not fit into the directory. True if the store has freed space, which may be on the same disk. */
+  async makeRoomBeside({ sizeBytes }: FileItem): Promise<boolean> {
+    return (await this.#room?.make(this.isLean ? sizeBytes : 2 * sizeBytes)) === true
+  }
+
   /** True if a file of this content need not be read to be stored. */
   hasContent(cid: CID): boolean {
     return (this.isLean && cid.code === codecs.raw) || this.#deps.store.has(cid)

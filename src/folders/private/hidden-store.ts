@@ -8,7 +8,15 @@ import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import type { Store } from '../../content/store/open.ts'
 import { Block, isSealed, type LentMemory } from '../../core/block.ts'
-import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing, References } from '../../core/ports.ts'
+import type {
+  BlockStore,
+  BlockWriter,
+  Lease,
+  LeaseOptions,
+  Passing,
+  References,
+  UnfinishedFetch,
+} from '../../core/ports.ts'
 import { type NamedRoots, RootsView } from '../../core/roots.ts'
 import { hide, reveal, secretIn } from '../../core/sealed.ts'
 
@@ -50,6 +58,10 @@ class HiddenBlocks implements BlockStore {
 
   lease(reason: string, options?: LeaseOptions): Lease {
     return this.#store.lease(reason, options)
+  }
+
+  beginFetch(purpose: string, root: CID): UnfinishedFetch | undefined {
+    return this.#store.beginFetch?.(purpose, this.hide(root))
   }
 
   writer(lease: Lease): BlockWriter {

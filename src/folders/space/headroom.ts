@@ -21,10 +21,12 @@ export interface StoreRoom {
    * only if the estimate `mostBytes` does not fit. Throws DISK_FULL.
    */
   claim(mostBytes: number, exactBytes?: () => Promise<number>): Promise<Disposable>
+  /** After a write beside the store has found its disk full. True if blocks in a grace period have yielded. */
+  make(neededBytes: number): Promise<boolean>
 }
 
 interface HeadroomDeps extends Pick<Headroom, 'space' | 'collect'> {
-  store: Pick<Store, 'garbage' | 'gc'>
+  store: Pick<Store, 'garbage' | 'gc' | 'room'>
   pendingWrites: PendingWrites
   clock: Clock
   log: Log
@@ -53,7 +55,7 @@ export class Headroom {
   readonly collect: () => void
   readonly #log: Log
   readonly #clock: Clock
-  readonly #store: Pick<Store, 'garbage' | 'gc'>
+  readonly #store: HeadroomDeps['store']
   readonly #pendingWrites: PendingWrites
   #collecting: Promise<unknown> | undefined
   /** The total size of the open claims. */
@@ -72,7 +74,10 @@ export class Headroom {
   }
 
   roomOf(id: string): StoreRoom {
-    return { claim: (mostBytes, exactBytes) => this.#claim(id, mostBytes, exactBytes) }
+    return {
+      claim: (mostBytes, exactBytes) => this.#claim(id, mostBytes, exactBytes),
+      make: (neededBytes) => this.#store.room.make(neededBytes),
+    }
   }
 
   async #claim(
@@ -92,6 +97,8 @@ export class Headroom {
       bytes = await exactBytes()
     }
     if (!this.#fits(bytes)) await this.#collectFor(bytes)
+    if (!this.#fits(bytes) && (await this.#store.room.make(bytes + this.#pendingWrites.bytes)))
+      await this.#measureSpace()
 
     if (!this.#fits(bytes)) {
       this.refused.set(id, bytes)

@@ -1,10 +1,8 @@
-// The messages for a fetch that is waiting or gives up: which providers were asked and with what result, how much has
-// been received, and how to continue.
+// The messages for a fetch that is waiting or gives up: which providers were asked and with what result.
 import type { CID } from 'multiformats/cid'
 import * as networkAdvice from '../../advice/network.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { FetchReport } from '../../core/ports.ts'
-import { counted, formatSize, formatTime } from '../../core/units.ts'
+import { counted, formatTime } from '../../core/units.ts'
 import { ExchangeError } from './errors.ts'
 import type { Want } from './wants.ts'
 
@@ -22,12 +20,11 @@ export interface FetchFailure {
   unreached: number
   /** The last supplier that was lost, with the reason. */
   lost: string | undefined
-  report: FetchReport
 }
 
 export function noProvidersError(failure: FetchFailure): ExchangeError {
-  const { cid, report } = failure
-  const message = `no reachable peer supplied ${cid}: ${providerOutcomes(failure)}.${resumeHint(report)} ${networkAdvice.checkProvider}`
+  const { cid } = failure
+  const message = `no reachable peer supplied ${cid}: ${providerOutcomes(failure)}. ${networkAdvice.checkProvider}`
   return new ExchangeError('NO_PROVIDERS', message, { retryable: true })
 }
 
@@ -57,12 +54,6 @@ function providerOutcomes({ want, lines: suppliers, lackers, failed, unreached, 
   }
 
   return `of ${counted(providerCount, 'provider')} ${outcomes.join(' and ')}`
-}
-
-/** A sentence with a leading space, or nothing if no block has been fetched. */
-function resumeHint({ blocks, bytes }: FetchReport): string {
-  if (blocks === 0) return ''
-  return ` ${counted(blocks, 'block')} (${formatSize(bytes)}) fetched so far will be reused: run the same command again to resume.`
 }
 
 /** The progress note of a stalled fetch: the number of suppliers or the last one lost, and the time remaining. */

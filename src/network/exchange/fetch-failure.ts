@@ -1,7 +1,6 @@
 // Builds the error of a fetch that has run out of suppliers: picks a block to name, and collects what became of each
 // provider. failure-messages.ts turns that into a sentence.
 import type { PeerId } from '../../core/peer.ts'
-import type { FetchReport } from '../../core/ports.ts'
 import type { SearchContext } from './discovery.ts'
 import type { ExchangeError } from './errors.ts'
 import { noProvidersError } from './failure-messages.ts'
@@ -19,11 +18,7 @@ interface FetchPeers {
   lastLoss: string | undefined
 }
 
-export function fetchFailure(
-  { wants, root }: Pick<SearchContext, 'wants' | 'root'>,
-  peers: FetchPeers,
-  report: FetchReport,
-): ExchangeError {
+export function fetchFailure({ wants, root }: Pick<SearchContext, 'wants' | 'root'>, peers: FetchPeers): ExchangeError {
   const { suppliers, connectedProviders, lastLoss } = peers
 
   // Name a block that all suppliers lack, or else one that all providers among them lack, or else the root.
@@ -32,7 +27,7 @@ export function fetchFailure(
   const lackers = want ? connectedProviders.filter(wants.lacksAll([want])) : []
 
   const { failed, unreached } = providerFailures(peers)
-  return noProvidersError({ cid, want, lines: connectedProviders, lackers, failed, unreached, lost: lastLoss, report })
+  return noProvidersError({ cid, want, lines: connectedProviders, lackers, failed, unreached, lost: lastLoss })
 }
 
 /** A sentence for each provider that has failed, and how many of them were never reached. */

@@ -444,7 +444,7 @@ export class Session implements FetchSession {
 
     const silentMs = this.#stalls.withoutProgressMs
     const leftMs = this.#options.patienceMs - Math.min(silentMs, this.#stalls.sincePauseMs)
-    if (leftMs < 0) this.#fail(this.#suppliers.failure(this.#tally.report()))
+    if (leftMs < 0) this.#fail(this.#suppliers.failure())
     else if (silentMs > quietMs) this.#reportWaiting(leftMs)
   }
 

@@ -4,7 +4,7 @@
 // the fetch still needs, and a "provider" is a peer that a hint or a search has named.
 import type { CID } from 'multiformats/cid'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import type { FetchOptions, FetchReport } from '../../core/ports.ts'
+import type { FetchOptions } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { Discovery, type SearchContext, searchAgainMostMs } from './discovery.ts'
@@ -175,7 +175,7 @@ export class Suppliers {
     return waiting({ found, lost: this.#lastLoss, leftMs })
   }
 
-  failure(report: FetchReport): ExchangeError {
+  failure(): ExchangeError {
     const { wants, root } = this.#deps
     const peers = {
       suppliers: [...this.#windows.keys()],
@@ -184,7 +184,7 @@ export class Suppliers {
       isProvider: (peer: PeerId) => this.#discovery.isProvider(peer),
       lastLoss: this.#lastLoss,
     }
-    return fetchFailure({ wants, root }, peers, report)
+    return fetchFailure({ wants, root }, peers)
   }
 
   close(): void {

@@ -9,7 +9,7 @@ import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
 import { type ReadOptions, readFile } from '../../content/files/read/read.ts'
-import { blockSpace, type DiskSpace, isSameDisk } from '../../content/store/disk-space.ts'
+import { type DiskSpace, isSameDisk, spaceFor } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import type { AnswerCall, Table } from '../../core/ports.ts'
@@ -39,7 +39,7 @@ export interface ServedFoldersDeps extends UploadHostsDeps {
   collectSoon: () => void
   random: Random
   home: { readonly path: string; space(): Promise<DiskSpace> }
-  store: Pick<Store, 'table' | 'disks'>
+  store: Pick<Store, 'table' | 'disks' | 'room'>
 }
 
 export type { Ingested, Use }
@@ -77,9 +77,9 @@ export class ServedFolders {
     return this.#deps.store.table(name)
   }
 
-  /** The space on the disks that store ingested content. */
-  diskSpace(): Promise<DiskSpace> {
-    return blockSpace(this.#deps)
+  /** The space on the disks that store ingested content. See `spaceFor`. */
+  diskSpace(neededBytes?: number): Promise<DiskSpace> {
+    return spaceFor(this.#deps, neededBytes)
   }
 
   /** True if new blocks may go to the disk of this path. */

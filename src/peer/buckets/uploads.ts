@@ -54,7 +54,7 @@ export type UploadPart = TypeOf<typeof partShape>
 
 export interface UploadsDeps {
   store: Pick<Store, 'table' | 'pins'>
-  space: () => Promise<DiskSpace>
+  space: (neededBytes: number) => Promise<DiskSpace>
   collectSoon: () => void
   clock: Clock
   random: Random
@@ -161,7 +161,7 @@ export class Uploads implements Worker {
 
   /** Throws UPLOADS_FULL unless the disk can take `sizeBytes` more bytes of parts. */
   async requireRoom(sizeBytes: number): Promise<void> {
-    const { freeBytes, totalBytes } = await this.#deps.space()
+    const { freeBytes, totalBytes } = await this.#deps.space(sizeBytes)
     if (freeBytes - sizeBytes < reservedOf(totalBytes, reserves.content))
       throw new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
   }

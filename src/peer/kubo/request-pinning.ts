@@ -7,6 +7,7 @@
 import { CID } from 'multiformats/cid'
 import type { Lease } from '../../core/ports.ts'
 import { requestRootPrefix } from '../home/tables.ts'
+import { contentOf } from '../operations/content.ts'
 import { clusterPins, holdersPossible, pinContent } from '../operations/pins.ts'
 import { refuseOnStorage } from '../operations/role-guard.ts'
 import type { RpcDeps } from './deps.ts'
@@ -57,9 +58,9 @@ async function fetchRequested(
   const mayDial = isOpenNetwork && (!isRemote || settings['pins.origins'])
 
   const fetchInOwnNetwork = async (): Promise<void> => {
-    const { exchange } = deps.needOnline().components
-    await using session = exchange.session(root, lease, { signal, hints: mayDial ? origins : [] })
-    await session.fetchDag(root, { signal })
+    const sources = { store: deps.store, online: deps.needOnline() }
+    await using content = contentOf(sources, { root, lease, signal, hints: mayDial ? origins : [] })
+    await content.fetchDag(root, { signal })
   }
 
   const mayUseOutside = !isOpenNetwork && settings['pins.origins'] && origins.length > 0

@@ -50,7 +50,7 @@ export function addEntries(
   entries: AsyncIterable<UploadEntry>,
   { shape, onlyHash, pin, label, ...settings }: AddSettings,
 ): Promise<void> {
-  return withWriter(context, { isHeldNext: pin }, async (writer, _lease, signal) => {
+  return withWriter(context, { isHeldNext: pin, isUnpinned: !pin }, async (writer, _lease, signal) => {
     const options = { ...settings, profile: { ...unixfsV0, ...shape }, entriesMax: rpcLimits.entriesMax, signal }
     const roots = await addUpload(onlyHash ? discardingWriter : writer, entries, options)
     await writer.flush({ signal })
@@ -86,7 +86,7 @@ export function putBlocks(
   contents: AsyncIterable<Uint8Array>,
   { codec, hashCode, version, pin, isNode }: PutSettings,
 ): Promise<{ cid: CID; sizeBytes: number }[]> {
-  return withWriter(context, {}, async (writer, lease, signal) => {
+  return withWriter(context, { isUnpinned: !pin }, async (writer, lease, signal) => {
     const stored: { cid: CID; sizeBytes: number }[] = []
     for await (const bytes of contents) {
       const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)
@@ -132,7 +132,8 @@ export function importCars(
   cars: AsyncIterable<AsyncIterable<Uint8Array>>,
   pin: boolean,
 ): Promise<ImportedCars> {
-  return withWriter(context, {}, async (writer, lease, signal) => {
+  // The call succeeds even if a root cannot be pinned, or does not reach all blocks.
+  return withWriter(context, { isUnpinned: true }, async (writer, lease, signal) => {
     const result: ImportedCars = { roots: [], blocks: 0, sizeBytes: 0 }
     const distinctRoots = new Map<string, CID>()
 

@@ -15,7 +15,7 @@ import { FileRanges } from './file-ranges.ts'
 
 export interface MountContentDeps {
   clock: Clock
-  store: Pick<Store, 'cache' | 'gc' | 'garbage'>
+  store: Pick<Store, 'cache' | 'gc' | 'garbage' | 'room'>
   /** Decides whether reads wait longer for a holder that has paused. If omitted, all reads use the short timeout. */
   patienceFor?: ((folder: () => OpenFolder) => Patience) | undefined
 }
@@ -94,7 +94,7 @@ export class MountContent implements AsyncDisposable {
     this.#releasesCollected = releases
 
     const hasFreedOneChunk = freedBytes >= readLimits.chunkBytes
-    if (hasFreedOneChunk || readCache.bytes === 0) return
+    if (hasFreedOneChunk || (await store.room.make(readLimits.roomBytes)) || readCache.bytes === 0) return
 
     readCache.shrinkTo(readCache.bytes - readLimits.roomBytes)
     await store.gc({ signal })

@@ -42,7 +42,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   store: PinsDeps['store'] & { readonly aliases: Aliases }
   envelopes: Envelopes
   /** The free bytes on the store's disks, less the reserve. */
-  diskFreeBytes?: () => Promise<number>
+  diskFreeBytes?: (neededBytes?: number) => Promise<number>
   pendingWrites?: PendingWrites
   storedBytes?: () => number
   /** The store plus the blocks that can be read outside it. It has nothing to do with `circles.readable`. */

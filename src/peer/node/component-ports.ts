@@ -1,7 +1,7 @@
 // Selects the dependencies that an online peer passes to its components and to its folders.
 import { measureDag } from '../../content/files/read/dag.ts'
 import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
-import { blockSpace, spareOf } from '../../content/store/disk-space.ts'
+import { spaceFor, spareOf } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import { PendingWrites } from '../../core/pending-writes.ts'
 import { publicHttps } from '../../network/p2p/public-https.ts'
@@ -16,14 +16,14 @@ import { rootsOf } from './roots.ts'
 
 /** The disk space accounting that folders, buckets and replicas share. */
 interface SpacePorts {
-  diskFreeBytes: () => Promise<number>
+  diskFreeBytes: (neededBytes?: number) => Promise<number>
   pendingWrites: PendingWrites
   onReleased: () => void
 }
 
 export function spacePorts({ home, store }: OnlinePorts, collections: CollectionScheduler): SpacePorts {
   return {
-    diskFreeBytes: async () => spareOf(await blockSpace({ home, store })),
+    diskFreeBytes: async (neededBytes) => spareOf(await spaceFor({ home, store }, neededBytes)),
     pendingWrites: new PendingWrites(),
     onReleased: () => collections.soon(),
   }

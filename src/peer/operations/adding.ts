@@ -81,7 +81,7 @@ async function storeHere(
   { isPinned }: { isPinned: boolean },
 ): Promise<Stored> {
   const { signal } = options
-  using lease = store.lease('add', { isHeldNext: isPinned })
+  using lease = store.lease('add', { isHeldNext: isPinned, isUnpinned: !isPinned })
   await using writer = options.onlyHash ? discardingWriter : store.writer(lease)
 
   const { cid, dagBytes, added } = await addContent({ home, store, writer }, source, options)

@@ -46,6 +46,7 @@ import { pathsOf } from '../gate/contents.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { OfflineContent } from './offline-content.ts'
+import { ResumableFetch } from './resumable-fetch.ts'
 import { requireWritable } from './size-limit.ts'
 
 export interface Content extends BlockReader, AsyncDisposable {
@@ -54,6 +55,8 @@ export interface Content extends BlockReader, AsyncDisposable {
   /** Prefetches: like `fetchDag`, but does not wait for other peers. A missing block is reported when it is read. */
   prefetch(cid: CID, options?: DagOptions): Promise<void>
   report(): FetchReport
+  /** The work on the content has failed, so what was fetched should stay for another attempt. */
+  noteFailure?(error: unknown): void
 }
 
 export interface ContentDeps {
@@ -78,9 +81,14 @@ export function contentOf(
   // If the content is only cached, first ask the peer that supplied the previous read. Do not do so for a dag-pb root,
   // which usually links to more blocks and is worth a full provider search.
   const asksLastSupplier = deps.isPassing && !deps.fetcher && root.code !== codecs.dagPb
-  const open = (): FetchSession => (deps.fetcher ?? exchange).session(root, lease, options)
+  const shortcut = asksLastSupplier ? { root, lastSupplier: exchange.lastSupplier } : undefined
 
-  return new OnlineContent(store, open, asksLastSupplier ? { root, lastSupplier: exchange.lastSupplier } : undefined)
+  const resumable = lease.isCache ? undefined : new ResumableFetch(store, { root, lease, signal: options.signal })
+  const open = (): FetchSession => {
+    resumable?.begin()
+    return (deps.fetcher ?? exchange).session(root, lease, options)
+  }
+  return new OnlineContent(store, open, { shortcut, resumable })
 }
 
 /** A shortcut for fetching `root`: ask the peer that supplied the previous read, before searching for providers. */
@@ -89,17 +97,24 @@ interface Shortcut {
   lastSupplier: LastSupplier
 }
 
+interface OnlineContentOptions {
+  shortcut?: Shortcut | undefined
+  resumable?: ResumableFetch | undefined
+}
+
 /** Opens its fetch session only when a block is missing, because a session costs more than reading a small file. */
 export class OnlineContent implements Content {
   readonly #store: BlockStore
   readonly #openSession: () => FetchSession
   readonly #shortcut: Shortcut | undefined
+  readonly #resumable: ResumableFetch | undefined
   #rootFromShortcut: Block | undefined
   #session: FetchSession | undefined
   readonly #prefetches: Promise<void>[] = []
   #isDisposed = false
 
-  constructor(store: BlockStore, open: () => FetchSession, shortcut?: Shortcut) {
+  constructor(store: BlockStore, open: () => FetchSession, { shortcut, resumable }: OnlineContentOptions = {}) {
+    this.#resumable = resumable
     this.#shortcut = shortcut
     this.#store = store
     this.#openSession = open
@@ -107,7 +122,7 @@ export class OnlineContent implements Content {
 
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
     if (this.#rootFromShortcut?.cid.equals(cid)) return this.#rootFromShortcut
-    if (this.#session) return await this.#session.get(cid, options)
+    if (this.#session) return await this.#watched(this.#session.get(cid, options))
 
     try {
       return await this.#store.get(cid, options)
@@ -120,26 +135,26 @@ export class OnlineContent implements Content {
         if (this.#rootFromShortcut) return this.#rootFromShortcut
       }
 
-      return await this.#requireSession().get(cid, options)
+      return await this.#watched(this.#requireSession().get(cid, options))
     }
   }
 
   async use(cid: CID, work: (block: Block) => Promise<void>, options?: Using): Promise<void> {
     const session = this.#requireSession()
-    if (session.use) await session.use(cid, work, options)
-    else await work(await session.get(cid, options))
+    if (session.use) await this.#watched(session.use(cid, work, options))
+    else await work(await this.get(cid, options))
   }
 
   fetchDag(cid: CID, options?: DagOptions): Promise<void> {
-    return this.#requireSession().fetchDag(cid, options)
+    return this.#watched(this.#requireSession().fetchDag(cid, options))
   }
 
   async prefetch(cid: CID, options?: DagOptions): Promise<void> {
-    this.#prefetches.push(this.fetchDag(cid, options).catch(useFallback))
+    this.#prefetches.push(this.#requireSession().fetchDag(cid, options).catch(useFallback))
   }
 
   fetchAll(roots: readonly CID[], options?: DagOptions): Promise<void> {
-    return this.#requireSession().fetchAll(roots, options)
+    return this.#watched(this.#requireSession().fetchAll(roots, options))
   }
 
   report(): FetchReport {
@@ -153,6 +168,15 @@ export class OnlineContent implements Content {
 
     await this.#session?.[Symbol.asyncDispose]()
     await Promise.all(this.#prefetches)
+    await this.#resumable?.end(this.report())
+  }
+
+  noteFailure(error: unknown): void {
+    this.#resumable?.noteFailure(error)
+  }
+
+  #watched<T>(fetching: Promise<T>): Promise<T> {
+    return this.#resumable?.watch(fetching, () => this.report()) ?? fetching
   }
 
   #requireSession(): FetchSession {

@@ -75,7 +75,8 @@ async function storeRoots(
 ): Promise<StoredRoot[]> {
   const options = withFetchLimit(given)
   const { signal, onProgress } = options
-  using lease = deps.store.lease('import', { isHeldNext: options.pin !== false })
+  // A CAR may have blocks that its roots do not reach, such as one part of a DAG that is split over several files.
+  using lease = deps.store.lease('import', { isHeldNext: options.pin !== false, isUnpinned: !options.offload })
   await using writer = deps.store.writer(lease)
 
   const { roots, blocks, sizeBytes } = await importCar({ writer: limited(writer, options) }, car, {

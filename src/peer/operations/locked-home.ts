@@ -12,6 +12,7 @@ import type { Scope } from '../../base/scope.ts'
 import { trySyncWithOneFlush } from '../../content/files/system/many-files.ts'
 import { isChunkOf } from '../../content/files/unixfs/chunk-links.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
+import { blockSpace } from '../../content/store/disk-space.ts'
 import { openStore } from '../../content/store/open.ts'
 import { shrinkCatalog } from '../../content/store/shrink-catalog.ts'
 import { finishChange } from '../home/change.ts'
@@ -67,6 +68,7 @@ export async function openLockedHome(
   const storeDeps = { ...deps, isChunkOf, trySyncWithOneFlush }
   const store = scope.use(await withReserve(home, () => openStore(storeDeps, { directory: home.path, wasUsed })))
 
+  store.room.space = () => blockSpace({ home, store })
   scope.defer(home.guard(() => store.requireHome()))
   if (oldCatalog) await noteNewCatalog({ home, store }, oldCatalog).catch(logged(log, 'note the new catalog'))
   await finishChange({ home, store })

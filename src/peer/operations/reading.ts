@@ -142,6 +142,7 @@ export class Reading {
       try {
         return await work(opened.content, opened.resolved, signal)
       } catch (error) {
+        opened.content.noteFailure?.(error)
         throw await this.#explainNotFound(error, opened.resolved, signal)
       }
     })

@@ -3,7 +3,7 @@
 import { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
 import { PinsError } from '../../content/pins/errors.ts'
-import { blockSpace, spareOf } from '../../content/store/disk-space.ts'
+import { spaceFor, spareOf } from '../../content/store/disk-space.ts'
 import { formatSize } from '../../core/units.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
 import type { Config } from '../home/config.ts'
@@ -127,7 +127,7 @@ export class ServedCopies {
     const neededBytes = Math.max(0, (pin?.size ?? 0) - Math.max(storedBytes, heldBytes))
     const needed = formatSize(neededBytes)
 
-    const spareBytes = spareOf(await blockSpace(this.#deps))
+    const spareBytes = spareOf(await spaceFor(this.#deps, this.#comingBytes + neededBytes))
     if (this.#comingBytes + neededBytes > spareBytes)
       throw new PinsError('NO_ROOM', `its disk has no room for another ${needed}`)
 

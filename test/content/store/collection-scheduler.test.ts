@@ -36,6 +36,7 @@ async function collectingStore(work: (world: CollectingWorld) => Promise<void>):
   const world: CollectingWorld = { clock, store, space: roomy, startedMs: [], collecting: undefined as never }
   const counted = {
     cache: store.cache,
+    room: store.room,
     usage: () => store.usage(),
     finishDeletions: (options) => store.finishDeletions(options),
     garbage: () => store.garbage(),

@@ -142,3 +142,13 @@ test('every line of a JSON log is JSON, also while commits fail', options, (t) =
     assert.ok(sentences.includes('stopping'))
   }),
 )
+
+test('unpinned writes make room for a pin', options, (t) =>
+  withSmallDisk(t, '96m', async (disk) => {
+    await using peer = await openPeer({ home: new Home(join(disk, 'home')), online: false, doing: 'add' })
+    await peer.add(Readable.from([randomBytes(60 << 20)]), { pin: false })
+
+    const { cid } = await peer.add(Readable.from([randomBytes(60 << 20)]))
+    assert.equal((await peer.status(cid)).held, 1)
+  }),
+)

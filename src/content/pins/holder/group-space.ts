@@ -31,7 +31,7 @@ export async function claimDisk(
 ): Promise<Disposable | undefined> {
   // The need is computed again after each wait, since another download may have brought some of the blocks.
   for (let bytes = absentBytes(); bytes > 0; bytes = absentBytes()) {
-    const diskBytes = await room.diskFreeBytes()
+    const diskBytes = await room.diskFreeBytes(bytes)
     if (bytes > diskBytes) {
       attempt.onDiskFull(bytes)
       throw new PinsError(

@@ -7,6 +7,7 @@
 // blocks, and `place` renames it.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -54,8 +55,16 @@ export class Downloader {
 
   /** Resolves when the file is in place, or no longer wanted. Throws the errors of fetching, writing and placing. */
   async receive(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {
-    if (this.#deps.storage.isLean) await this.#receiveLean(wanted, item, options)
-    else await this.#receiveIntoStore(wanted, item, options)
+    const { storage } = this.#deps
+    const attempt = (): Promise<void> =>
+      storage.isLean ? this.#receiveLean(wanted, item, options) : this.#receiveIntoStore(wanted, item, options)
+
+    try {
+      await attempt()
+    } catch (error) {
+      if (codeOf(error) !== 'DISK_FULL' || !(await storage.makeRoomBeside(item))) throw error
+      await attempt()
+    }
   }
 
   async #receiveLean(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {

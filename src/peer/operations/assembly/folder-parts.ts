@@ -1,5 +1,6 @@
 // Assembles a peer's folder operations, and the components through which programs and devices reach its folders.
 import type { Peer, PeerFolders } from '../../../api/operations.ts'
+import type { DiskSpace } from '../../../content/store/disk-space.ts'
 import { AccessKeys } from '../../access-keys/access-keys.ts'
 import { ServedFolders } from '../../buckets/folders.ts'
 import { Uploads } from '../../buckets/uploads.ts'
@@ -57,7 +58,8 @@ export function assembleFolders(base: PeerBase, { reading, findings, onNews }: F
     uploads: () => uploads,
     random,
   })
-  const uploads: Uploads = new Uploads({ store, collectSoon, space: () => served.diskSpace(), clock, random })
+  const space = (neededBytes: number): Promise<DiskSpace> => served.diskSpace(neededBytes)
+  const uploads: Uploads = new Uploads({ store, collectSoon, space, clock, random })
 
   return { mounts, thumbnails, keys, folders, kits, devices, served, uploads }
 }

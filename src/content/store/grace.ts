@@ -1,0 +1,148 @@
+// Blocks that no root keeps yet, but that somebody is counting on: acknowledged writes that await their pin, and what an
+// unfinished fetch has brought. Automatic collections spare them for a *grace period*. It ends early only if the user
+// requests a collection, or if the disk has no room for something else.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
+import { readVarint, varintBytes } from '../../base/frames.ts'
+import type { Log } from '../../base/log.ts'
+import { hourMs } from '../../base/quantities.ts'
+import { sha256 } from '../../core/block.ts'
+import type { Table, TransactionalTable, UnfinishedFetch } from '../../core/ports.ts'
+import type { Catalog } from './catalog.ts'
+import { storeLimits, storeTimes } from './limits.ts'
+import { MarkPhase, type MarkPhaseDeps } from './mark-phase.ts'
+import { FingerprintSet, seededHash } from './mark-sets.ts'
+import { CatalogTable, deleteRows, hasRows, rowBatches } from './table.ts'
+
+interface GraceDeps {
+  catalog: Catalog
+  clock: Clock
+  log: Log
+}
+
+/** A time at the start of a row's key, so that the rows sort by it. */
+const sortable = (ms: number): string => String(Math.floor(ms)).padStart(16, '0')
+
+export class Grace {
+  readonly #deps: GraceDeps
+  /** By their end: the keys of the blocks of one commit, each after its length. */
+  readonly #writes: TransactionalTable
+  /** By purpose and root: the end of a fetch's grace period, and its root. */
+  readonly #fetches: TransactionalTable
+  #rowCount = 0
+
+  constructor(deps: GraceDeps) {
+    this.#deps = deps
+    this.#writes = new CatalogTable(deps.catalog, 'grace-writes')
+    this.#fetches = new CatalogTable(deps.catalog, 'grace-fetches')
+    if (!this.isEmpty) this.detachFromLeases()
+  }
+
+  get isEmpty(): boolean {
+    return !hasRows(this.#writes) && !hasRows(this.#fetches)
+  }
+
+  /** True if a grace period has ended since the last collection. */
+  get hasExpired(): boolean {
+    const nowMs = this.#deps.clock.nowMs()
+    if (hasRows(this.#writes, { to: sortable(nowMs) })) return true
+
+    for (const [, value] of this.#fetches.range({})) if (decodeFetch(value).untilMs <= nowMs) return true
+    return false
+  }
+
+  /** Within a transaction: starts the grace period of written blocks, which have added `addedBytes` to the store. */
+  noteWritten(keys: readonly Uint8Array[], addedBytes: number): void {
+    if (keys.length === 0) return
+
+    const { catalog, clock } = this.#deps
+    // Periods end on the hour, so that steady writes do not cause steady collections.
+    const untilMs = Math.ceil((clock.nowMs() + storeTimes.writeGraceMs) / hourMs) * hourMs
+    const row = `${sortable(untilMs)}/${catalog.generation}/${this.#rowCount++}`
+
+    const value = Buffer.concat(keys.flatMap((key) => [varintBytes(key.byteLength), key]))
+    this.#writes.prepare([{ put: row, value }])()
+    catalog.counts.graceBytes += addedBytes
+  }
+
+  /** The row is committed with the fetch's first blocks, so that it also covers a crash. */
+  beginFetch(purpose: string, root: CID): UnfinishedFetch {
+    const { catalog, clock, log } = this.#deps
+    const row = Buffer.from(sha256(Buffer.from(`${root} ${purpose}`))).toString('base64url')
+    const earlier = this.#fetches.get(row)
+
+    const set = (value: Uint8Array | undefined): Promise<void> =>
+      this.#fetches
+        .write([value ? { put: row, value } : { delete: row }], { isDeferred: true })
+        .catch(logged(log, 'note an unfinished fetch'))
+    const renew = (): Promise<void> =>
+      set(Buffer.concat([varintBytes(Math.floor(clock.nowMs()) + storeTimes.fetchGraceMs), root.bytes]))
+
+    const begun = renew()
+    return {
+      end: async (outcome, fetchedBytes) => {
+        await begun
+        if (outcome === 'finished') return await set(undefined)
+        if (outcome === 'canceled' || fetchedBytes === 0) return await set(earlier)
+
+        catalog.counts.graceBytes += fetchedBytes
+        this.detachFromLeases()
+        await renew()
+      },
+    }
+  }
+
+  /** Starts a new generation. Later leases would otherwise protect the blocks too, and could not displace them. */
+  detachFromLeases(): void {
+    this.#deps.catalog.generation++
+  }
+
+  /** Ends all grace periods. */
+  async end(): Promise<void> {
+    for (const table of [this.#writes, this.#fetches]) await deleteRows(table, rowBatches(table))
+  }
+
+  /** For a collection: drops the periods that have ended, and returns a test for the blocks of the others. */
+  async mark(deps: MarkPhaseDeps, { signal }: Abortable): Promise<(key: Uint8Array) => boolean> {
+    const { catalog, clock } = this.#deps
+    const nowMs = clock.nowMs()
+    const hash = seededHash(catalog.generation)
+
+    await deleteRows(this.#writes, rowBatches(this.#writes, { to: sortable(nowMs) }))
+    const written = new FingerprintSet(hash)
+    for (const batch of rowBatches(this.#writes, { limit: storeLimits.graceRowsBatch })) {
+      for (const [, value] of batch) for (const key of keysIn(value)) written.add(key)
+      await catalog.pause()
+      signal?.throwIfAborted()
+    }
+
+    const fetched = new MarkPhase(deps, hash, { signal })
+    for (const [row, value] of [...rowBatches(this.#fetches)].flat()) {
+      const { untilMs, root } = decodeFetch(value)
+      if (untilMs <= nowMs) await deleteUnlessRenewed(this.#fetches, row, value)
+      else await fetched.mark({ cid: root, recursive: true, isNamed: true }, false)
+    }
+
+    return (key) => written.has(key) || fetched.isMarked(key)
+  }
+}
+
+async function deleteUnlessRenewed(table: Table, row: string, value: Uint8Array): Promise<void> {
+  const current = table.get(row)
+  if (current && Buffer.compare(current, value) === 0) await table.write([{ delete: row }], { isDeferred: true })
+}
+
+function decodeFetch(value: Uint8Array): { untilMs: number; root: CID } {
+  const { value: untilMs, next } = readVarint(value, 0)
+  return { untilMs, root: CID.decode(value.subarray(next)) }
+}
+
+function* keysIn(value: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0; at < value.byteLength; ) {
+    const { value: length, next } = readVarint(value, at)
+    at = next + length
+    yield value.subarray(next, at)
+  }
+}
