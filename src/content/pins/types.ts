@@ -75,3 +75,11 @@ export interface WaitOptions extends Abortable, Reporting {
   /** Called at growing intervals while there is no complete copy and no byte moves. What it throws ends the wait. */
   onStalled?: (info: PinInfo) => Promise<void>
 }
+
+/** The checks of a rehearsed restore. With them, a group is held only if a sample of its blocks is intact. */
+export interface Drill {
+  /** Removes the blocks from the catalog whose files are gone. */
+  confirm(blocks: readonly CID[]): Promise<void>
+  /** Called every few seconds of reading. */
+  keepAlive(): Promise<void>
+}

@@ -3,6 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { chunksOf } from '../../base/parallel.ts'
+import type { Drill } from '../../content/pins/types.ts'
 import type { Channel } from '../../core/ports.ts'
 import { privateLimits } from './limits.ts'
 import { lockedFolderIds, type RecoveryServerDeps } from './recovery-deps.ts'
@@ -12,7 +13,7 @@ interface Survey {
   /** The folders to report on, and those of them that the visitor's kit can decrypt. */
   ids: readonly string[]
   idsOpenedByKit: ReadonlySet<string>
-  /** A drill also checks that the blocks can be read. */
+  /** A drill also checks that the blocks exist, and verifies a sample. */
   isDrill: boolean | undefined
 }
 
@@ -22,11 +23,12 @@ export async function sendSurvey(deps: RecoveryServerDeps, channel: Channel, sur
   const statements = [...deps.ledger.all()]
   for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
 
+  // Send a statement again, so that the visitor does not time out. The repetition changes nothing.
+  const keepAlive = (): Promise<void> => send(channel, { kind: 'statement', statement: statements[0]!.bytes })
   const confirm = async (blocks: readonly CID[]): Promise<void> => {
     for (const batch of chunksOf(blocks, privateLimits.drillBlocks)) {
       await deps.folders?.deps.store.confirm(batch, options)
-      // Send a statement again as a keep-alive, so that the visitor does not time out. The repetition changes nothing.
-      await send(channel, { kind: 'statement', statement: statements[0]!.bytes })
+      await keepAlive()
     }
   }
 
@@ -38,8 +40,8 @@ export async function sendSurvey(deps: RecoveryServerDeps, channel: Channel, sur
       await sendLabels(deps, channel, labels)
     }
 
-    const mustConfirm = survey.isDrill && isOpenedByKit
-    await sendHolding(deps, channel, id, mustConfirm ? confirm : undefined)
+    const isDrilled = survey.isDrill && isOpenedByKit
+    await sendHolding(deps, channel, id, isDrilled ? { confirm, keepAlive } : undefined)
   }
 
   // Computing the labels may have created a folder key, so send the statements that were added meanwhile.
@@ -50,15 +52,15 @@ export async function sendSurvey(deps: RecoveryServerDeps, channel: Channel, sur
   await send(channel, { kind: 'end', absent: 0 })
 }
 
-/** Sends which of a folder's groups this machine holds. `confirm` is called with their blocks. */
+/** Sends which of a folder's groups this machine holds. */
 async function sendHolding(
   deps: RecoveryServerDeps,
   channel: Channel,
   id: string,
-  confirm: ((blocks: readonly CID[]) => Promise<void>) | undefined,
+  drill: Drill | undefined,
 ): Promise<void> {
   const held = deps.isMember
-    ? await deps.pins.pool.survey(id, { signal: channel.gone, confirm })
+    ? await deps.pins.pool.survey(id, { signal: channel.gone, drill })
     : { groups: [], keyIds: [], hasTrash: false, hasGaps: false }
   if (deps.isLettingGo) {
     for (const group of held.groups) group.isHeld = false

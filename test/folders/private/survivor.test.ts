@@ -108,3 +108,14 @@ test('a restore counts the files that it wrote, and names the others', async () 
     [world[0].disk.tree.size - 1, { files: 1, listed: [{ path: 'thesis', why: 'an ignore rule excludes it' }] }],
   )
 })
+
+test('a drill fails if the only survivor has the files of its blocks, but they are damaged', async (t) => {
+  using world = await started([whole, {}])
+  const { kits } = world[0].program.peer
+  const { key } = await world.call(kits.create())
+  await world.call(kits.check(key))
+
+  const { readable } = world[1].program.store
+  t.mock.method(readable, 'get', () => Promise.reject(Object.assign(new Error('rotted'), { code: 'CORRUPT' })))
+  await assert.rejects(world.call(kits.check(key)), { code: 'RECOVERY_INCOMPLETE' })
+})
