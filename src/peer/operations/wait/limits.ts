@@ -9,8 +9,6 @@ export const waitLimits = {
   firstCopyMs: 15_000,
   /** After this time, a machine that has a connection but has found no other member assumes that it is the only one. */
   aloneMs: 5_000,
-  /** How long to wait for this machine to take over its records. Another member's hand-off may never end. */
-  catchUpMs: 15_000,
   /** Unfinished pins that are checked at a time. */
   pinsAtOnce: 16,
   /** The most paths of lost files that a reason lists. */

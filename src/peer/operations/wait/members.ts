@@ -37,13 +37,10 @@ export async function memberReasons(
  * Whether this machine is still taking over records after a change of the members. Until it has, it cannot tell by
  * itself that a name or folder does not exist, so it would refuse to create one if the others were switched off.
  */
-export async function recordReasons(
-  { clock }: Pick<WaitDeps, 'clock'>,
-  online: Online,
-  { sinceMs }: { sinceMs: number },
-): Promise<WaitReason[]> {
-  const isOverdue = clock.monotonicMs() - sinceMs >= waitLimits.catchUpMs
-  return !isOverdue && online.components.records.isCatchingUp() ? [{ kind: 'asking' }] : []
+export async function recordReasons({ components: { records } }: Online): Promise<WaitReason[]> {
+  if (!records.isCatchingUp()) return []
+
+  return [{ kind: 'untracked', why: 'this machine is still taking over records after a change of the members' }]
 }
 
 /** Whether offline members delay the change of voters that follows a change of the `presence` setting. */

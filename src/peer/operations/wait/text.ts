@@ -47,7 +47,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   away: (reason) => `${copiesOf(reason)}, because machines are offline`,
   room: (reason) => `${copiesOf(reason)}, because machines are full`,
   failing: (reason) => `${copiesOf(reason)}, because replication fails`,
-  untracked: () => 'the number of its copies is not known',
+  untracked: ({ folder, pin }) => `the number of ${(folder ?? pin) ? 'its ' : ''}copies is not known`,
   lost(reason) {
     const what = reason.files ? filesOf(reason) : 'some blocks'
     const hope = reason.peers?.length ? `, but may be on ${peersOf(reason)}` : ''

@@ -40,7 +40,7 @@ export class WaitRun {
     const sinceMs = this.#deps.clock.monotonicMs()
     await this.#checks.poll(() => memberReasons(this.#deps, this.#online, { sinceMs, signal: this.#signal }))
     await this.#checks.poll(() => votingReasons(this.#online, this.#signal))
-    if (!this.#checks.isAnyBlocked) await this.#checks.poll(() => recordReasons(this.#deps, this.#online, { sinceMs }))
+    if (!this.#checks.isAnyBlocked) await this.#checks.poll(() => recordReasons(this.#online))
 
     const settled =
       name === undefined ? await this.#awaitEverything() : { folders: await this.#awaitNamed(name), pins: 0 }

@@ -21,8 +21,7 @@ export function peerWait(deps: WaitDeps): Peer['wait'] {
       const settled = await waitForWork(deps, { ...options, signal })
 
       // Content can be unsafe even when all possible work is done, e.g. without a second machine or an off-site copy.
-      // Add those findings, but do not fail if they cannot be read.
-      const all = await deps.findings({ signal }).catch(() => [])
+      const all = await deps.findings({ signal })
       const isRelevant = ({ folder }: FindingInfo): boolean =>
         options.folder === undefined || folder === undefined || settled.folders.some(({ name }) => name === folder)
       const findings = all.filter((finding) => finding.level === 'unsafe' && isRelevant(finding))
