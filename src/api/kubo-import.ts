@@ -30,8 +30,11 @@ const imported = object({
   left: list(leftBehind, 'what stays behind'),
   unpinnedBlocks: optional(count('the blocks of no pin, which stay behind too; absent if Kubo cannot list them')),
   lackingCopies: count('the pins that do not have all their copies yet'),
+  unserved: count('the pins that nobody serves to the open network; 0 if they are to stay private'),
   notes: list(text()),
-  complete: flag('every pin has its copies and every IPNS key has moved, so Kubo is no longer needed'),
+  complete: flag(
+    'every pin has its copies and is served or private, and every IPNS name has moved, so Kubo is no longer needed',
+  ),
 })
 export type KuboImported = TypeOf<typeof imported>
 
@@ -46,6 +49,7 @@ export const importKubo = operation({
       text("absolute path of the output of 'ipfs-cluster-service state export', for names, copies and expiry"),
     ),
     publish: optional(flag('publish every pin')),
+    private: optional(flag('the content is meant to stay unpublished')),
     yes: optional(flag('confirm that the content of a private swarm may become public')),
     dryRun: optional(flag('store nothing, and report what would be copied')),
   },

@@ -13,6 +13,7 @@ export const kuboFlags: [flag: string, explain: string][] = [
   ['--repo <dir>', "with --from-kubo: also move the IPNS keys in Kubo's repository, such as ~/.ipfs"],
   ['--cluster-state <file>', "with --from-kubo: take names, copies and expiry from IPFS Cluster's state export"],
   ['--publish', 'with --from-kubo: publish every pin'],
+  ['--private', 'with --from-kubo: the content is meant to stay unpublished'],
   ['--yes', 'with --from-kubo: confirm that the content of a private swarm may become public'],
   ['--dry-run', 'with --from-kubo: store nothing, and say what would be copied'],
 ]
@@ -21,6 +22,7 @@ type KuboFlags = {
   repo?: string
   clusterState?: string
   publish?: true
+  private?: true
   yes?: true
   dryRun?: true
 }
@@ -33,16 +35,25 @@ export async function importKubo(context: Context, url: string, flags: KuboFlags
   const clusterState = flags.clusterState === undefined ? undefined : resolve(expandPath(flags.clusterState))
 
   await using peer = await context.runningPeer()
-  const options = { repo, clusterState, publish, yes, dryRun, signal, onProgress: output.progress }
+  const options = {
+    repo,
+    clusterState,
+    publish,
+    private: flags.private,
+    yes,
+    dryRun,
+    signal,
+    onProgress: output.progress,
+  }
   const imported = await peer.importKubo(url, options)
-  await output.result(imported, reportOf(imported, { isDryRun: dryRun === true }).join('\n'))
+  await output.result(imported, reportOf(imported, flags).join('\n'))
 
   const incompleteCount = imported.left.filter(({ kind }) => kind === 'incomplete').length
   if (incompleteCount > 0)
     throw new NodeError('IMPORT_INCOMPLETE', `${counted(incompleteCount, 'pin')} could not be read whole from Kubo`)
 }
 
-function reportOf(imported: KuboImported, { isDryRun }: { isDryRun: boolean }): string[] {
+function reportOf(imported: KuboImported, { dryRun: isDryRun, private: isPrivate }: KuboFlags): string[] {
   const { copied, present, bytes, keys, left, unpinnedBlocks, notes } = imported
   const pins = counted(copied, 'pin')
   const summary = isDryRun ? `would copy ${pins}` : `copied ${pins} (${formatSize(bytes)})`
@@ -58,7 +69,10 @@ function reportOf(imported: KuboImported, { isDryRun }: { isDryRun: boolean }): 
   else if (unpinnedBlocks > 0) lines.push(`stays behind: ${counted(unpinnedBlocks, 'unpinned block')}`)
 
   lines.push(...notes)
-  if (!imported.public) lines.push('this run publishes nothing; repeat it with --publish to serve the pins to IPFS')
+  if (!imported.public && !isPrivate)
+    lines.push(
+      'this run publishes nothing; repeat it with --publish to serve the pins to IPFS, or with --private if they are to stay unpublished',
+    )
   if (!isDryRun) lines.push(verdictOf(imported))
   return lines
 }
@@ -78,7 +92,7 @@ function leftLine({ kind, cid, label, why }: LeftBehind): string {
   return oneLine(`stays behind: ${subject}: ${why}`)
 }
 
-function verdictOf({ complete, left, lackingCopies }: KuboImported): string {
+function verdictOf({ complete, left, lackingCopies, unserved }: KuboImported): string {
   if (complete) return 'every pin has its copies and every IPNS key has moved: Kubo can be switched off'
 
   const keyCount = left.filter(({ kind }) => kind === 'key').length
@@ -88,6 +102,7 @@ function verdictOf({ complete, left, lackingCopies }: KuboImported): string {
   if (pinCount > 0) reasons.push(`${counted(pinCount, 'pin has', 'pins have')} not moved`)
   if (keyCount > 0) reasons.push(`${counted(keyCount, 'IPNS key has', 'IPNS keys have')} not moved`)
   if (nameCount > 0) reasons.push(`${counted(nameCount, 'IPNS name')} would stop working`)
+  if (unserved > 0) reasons.push(`${counted(unserved, 'pin is', 'pins are')} not served to IPFS`)
   if (lackingCopies > 0) {
     const advice = `see '${commands.status()}'; with fewer machines than copies, add one or lower the pins' copies`
     reasons.push(`${counted(lackingCopies, 'pin lacks', 'pins lack')} copies (${advice})`)

@@ -25,6 +25,8 @@ async function emptyKubo() {
   return kubo
 }
 
+const unknownCommand = Symbol('404')
+
 /** Passes requests on to Kubo. `change` gets each command with its argument and answer, and returns the answer. */
 async function proxyTo(t, kubo, change) {
   const server = createServer(async (request, response) => {
@@ -32,7 +34,8 @@ async function proxyTo(t, kubo, change) {
     const answer = await fetch(kubo.url + request.url, { method: 'POST' })
     const body = await change(pathname.slice('/api/v0/'.length), searchParams.get('arg'), await buffer(answer.body))
 
-    if (body) response.writeHead(answer.status).end(body)
+    if (body === unknownCommand) response.writeHead(404).end()
+    else if (body) response.writeHead(answer.status).end(body)
     else response.destroy()
   }).listen(0, '127.0.0.1')
   t.after(() => server.close().closeAllConnections())
@@ -69,7 +72,11 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
 
     for (const member of ['b', 'c']) await (await start(member, { copies: 2 })).join((await admin.invite()).line)
     await admin.wait()
-    const moved = await admin.importKubo(kubo.url, request)
+    const unpublished = await admin.importKubo(kubo.url, request)
+    assert.deepEqual([unpublished.unserved, unpublished.complete], [4, false])
+    const contradictory = { private: true, publish: true }
+    await assert.rejects(admin.importKubo(kubo.url, contradictory), { code: 'REQUEST_INVALID' })
+    const moved = await admin.importKubo(kubo.url, { ...request, private: true })
     assert.deepEqual([moved.copied, moved.present, moved.left, moved.complete], [0, 4, [], true])
     assert.deepEqual(await listAt({ peer: admin }), [])
     const key = moved.keys.find((each) => each.key === 'My Site')
@@ -78,6 +85,7 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
 
     assert.equal((await admin.importKubo(kubo.url, { ...request, publish: true })).copied, 4)
     assert.equal((await admin.importKubo(kubo.url, { ...request, publish: true })).copied, 0)
+    await eventually('all is served', async () => (await admin.importKubo(kubo.url, request)).complete)
     assert.deepEqual((await kubo.run('refs', 'local')).split('\n').sort(), before.split('\n').sort())
     await kubo.stop()
 
@@ -188,7 +196,10 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     const peer = await (await homesFor(t)).start('a', { copies: 1 })
     const request = { repo: kubo.repo, publish: true }
     const outcomeOf = ({ left, complete }) => [left.map(({ kind, cid, label }) => `${kind} ${cid ?? label}`), complete]
-    assert.deepEqual(outcomeOf(await peer.importKubo(kubo.url, { repo: kubo.repo })), [['name loose'], false])
+    assert.deepEqual(outcomeOf(await peer.importKubo(kubo.url, { repo: kubo.repo, private: true })), [
+      ['name loose'],
+      false,
+    ])
     assert.deepEqual(outcomeOf(await peer.importKubo(kubo.url, request)), [['name loose', 'name part'], false])
 
     await kubo.run('pin', 'add', loose, part)
@@ -200,8 +211,26 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     assert.deepEqual(outcomeOf(await peer.importKubo(busy, request)), [[`new ${late}`], false])
 
     const last = await peer.importKubo(kubo.url, request)
-    assert.deepEqual(outcomeOf(last), [[], true])
+    assert.deepEqual([...outcomeOf(last), last.unserved], [[], false, 4])
     assert.match(last.notes.join(), /public\.listen/)
+  })
+
+  test('a name keeps its value if Kubo gives out no records, and stays behind if Kubo does not resolve it', async (t) => {
+    await using kubo = await emptyKubo()
+    const site = await kubo.add('a site')
+    await kubo.run('key', 'gen', 'www')
+    await kubo.run('name', 'publish', '--allow-offline', '--key', 'www', site)
+    const peer = await (await homesFor(t)).start('a', open)
+    const importWithout = async (...commands) => {
+      const url = await proxyTo(t, kubo, (command, _, body) => (commands.includes(command) ? unknownCommand : body))
+      return await peer.importKubo(url, { repo: kubo.repo })
+    }
+
+    const refused = await importWithout('name/get', 'routing/get', 'name/resolve')
+    assert.deepEqual([kindsOf(refused), refused.complete], [['key', 'key'], false])
+
+    const { keys, complete } = await importWithout('name/get', 'routing/get')
+    assert.deepEqual([keys.find(({ key }) => key === 'www').value, complete], [`/ipfs/${site}`, true])
   })
 
   test('content that only a name keeps gets a pin of its own', async (t) => {

@@ -9,7 +9,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { FingerprintSet, seededHash } from '../../../content/store/mark-sets.ts'
-import type { Block } from '../../../core/block.ts'
+import { type Block, keyOfBlock } from '../../../core/block.ts'
 import { requireRight } from '../../../core/rights.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireRecords } from '../../node/membership.ts'
@@ -43,6 +43,8 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   const { host, components } = deps.needOnline()
   const { isAlone, ledger, members } = requireRecords(components)
   if (publish) requireRight(ledger, members.self, 'publish')
+  const isPublic = publish || isAlone
+  if (options.private && isPublic) throw contradiction({ isAlone })
 
   // Read and check all input before anything is stored.
   using kubo = new KuboClient(parseRpcUrl(url))
@@ -51,7 +53,6 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   const { peerId, addresses } = inventory
   const repo = options.repo === undefined ? undefined : await openRepo(options.repo, peerId)
 
-  const isPublic = publish || isAlone
   const node = { kubo, peerId, addresses, repo, clock: deps.clock }
   const swarm = isPublic && !yes ? await swarmOf(node, { signal }) : 'public'
   if (swarm !== 'public' && !dryRun) throw new NodeError('CONFIRMATION_NEEDED', swarmWarning(swarm))
@@ -73,12 +74,14 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
 
   for (const cid of existing.keys()) copying.blocks.add(CID.parse(cid).multihash.bytes)
   const hasContent = (root: CID): boolean => copying.blocks.has(root.multihash.bytes)
-  const stranded = strandedNames(keys.moved, { isPublic, hasContent })
+  const stranded = strandedNames(keys.moved, { isPublic: !options.private, hasContent })
   const added = dryRun ? [] : addedSince(inventory, await inventoryOf(kubo, { signal }))
 
   const left = [...copying.incomplete, ...plan.left, ...added, ...keys.left, ...stranded]
   const lackingCopies = dryRun ? 0 : await countLackingCopies(deps, kept, options)
-  const servingNotes = publishes && !dryRun ? await notesOnServing(deps, { signal }) : []
+  // A peer of the open network serves all its pins.
+  const needsServers = !dryRun && !isAlone && !options.private
+  const { unserved, notes } = needsServers ? await servingOf(deps, kept, { signal }) : { unserved: 0, notes: [] }
   const hasExpiry = clusterPins.some(({ expiresMs }) => expiresMs !== undefined)
 
   return {
@@ -90,8 +93,9 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
     left,
     ...(unpinnedBlocks !== undefined && { unpinnedBlocks }),
     lackingCopies,
-    notes: [...notesOn({ swarm, hasExpiry, isAlone, publishes }), ...servingNotes],
-    complete: !dryRun && lackingCopies === 0 && left.every(({ kind }) => kind === 'expired'),
+    unserved,
+    notes: [...notesOn({ swarm, hasExpiry, isAlone, publishes }), ...notes],
+    complete: !dryRun && lackingCopies === 0 && unserved === 0 && left.every(({ kind }) => kind === 'expired'),
   }
 }
 
@@ -104,10 +108,29 @@ function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; isAlone: boolean; pu
   return notes
 }
 
-/** Why others cannot fetch the published pins. One of them tells, since every serving member serves all. */
-async function notesOnServing({ publishList }: ImportDeps, options: Abortable): Promise<string[]> {
-  for await (const { note } of publishList(options)) return note === undefined ? [] : [note]
-  return []
+function contradiction({ isAlone }: { isAlone: boolean }): NodeError {
+  const why = isAlone ? 'a peer of the open network serves all its pins' : `${option('publish')} makes them public`
+  return new NodeError('REQUEST_INVALID', `the pins cannot stay private, because ${why}`)
+}
+
+/** Counts the pins that no member serves. One publication gives the note, since every serving member serves all. */
+async function servingOf(
+  { publishList }: ImportDeps,
+  pins: readonly WantedPin[],
+  options: Abortable,
+): Promise<Pick<KuboImported, 'unserved' | 'notes'>> {
+  const keyOf = (cid: string): string => keyOfBlock(CID.parse(cid))
+  const unserved = new Set(pins.map(({ cid }) => keyOf(cid)))
+  let firstNote: string | undefined
+
+  for await (const { cid, servers, note } of publishList(options)) {
+    if (!unserved.has(keyOf(cid))) continue
+
+    firstNote ??= note
+    if (servers.length > 0) unserved.delete(keyOf(cid))
+  }
+
+  return { unserved: unserved.size, notes: firstNote === undefined ? [] : [firstNote] }
 }
 
 function swarmWarning(swarm: Swarm): string {

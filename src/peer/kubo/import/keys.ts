@@ -8,7 +8,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { targetOf } from '../../../content/records/name-targets.ts'
 import { formatIpnsName, parseIpnsName } from '../../../core/ipns-name.ts'
-import { type IpnsRecord, verifyIpnsRecord } from '../../../core/ipns-record.ts'
+import { verifyIpnsRecord } from '../../../core/ipns-record.ts'
 import type { Signer } from '../../../core/ports.ts'
 import { isRefusal, type KuboClient } from './client.ts'
 import type { KuboKey } from './inventory.ts'
@@ -26,6 +26,15 @@ export interface KeysOutcome {
   left: LeftBehind[]
 }
 
+/** What a name points to in Kubo. The other fields are known only from its record. */
+interface LastValue {
+  value: string
+  sequence?: number
+  ttlMs?: number | undefined
+}
+
+/** How Kubo says that a name has no value. Its errors have no codes. */
+const noValuePattern = /could not resolve name|routing: not found|record is expired|expired record/
 /** potluck has a `self` of its own. */
 const nameForSelf = 'kubo-self'
 /** A new Kubo points `self` at this. */
@@ -47,25 +56,26 @@ export async function moveKeys(
     const sameKey = existing.find((key) => parseIpnsName(key.name) === kuboKey.peer)
     const key = sameKey?.key ?? freeNameFor(kuboKey, existing)
 
-    if (!repo) {
-      if (sameKey) outcome.moved.push(infoOf(sameKey))
-      else
-        outcome.left.push({
-          kind: 'key',
-          label: kuboKey.key,
-          why: `keys are read only from Kubo's repository (${option('repo')})`,
-        })
+    if (!repo && !sameKey) {
+      const why = `keys are read only from Kubo's repository (${option('repo')})`
+      outcome.left.push({ kind: 'key', label: kuboKey.key, why })
       continue
     }
 
     try {
-      const secret = await repo.readKey(kuboKey.key)
-      const record = await lastRecord(deps, name, { signal })
-      const last = record && { value: record.value, sequence: Number(record.sequence), ttlMs: record.ttlMs }
+      const secret = await repo?.readKey(kuboKey.key)
+      const last = await lastValue(deps, name, { signal })
 
-      const planned = { key, name, value: record?.value ?? null }
-      const moved = dryRun ? planned : infoOf(await ipns.import(key, secret, { ...last, signal }))
-      outcome.moved.push(moved.value === null ? { ...moved, note: noRecord } : moved)
+      let moved: MovedKey & { sequence?: number | null } = sameKey ?? { key, name, value: null }
+      if (secret && dryRun) moved = { key, name, value: last?.value ?? null }
+      else if (secret) moved = await ipns.import(key, secret, { ...last, signal })
+
+      if (last && isBehind(moved, last)) {
+        const why = `Kubo resolves it to ${last.value}, but its value in potluck is ${moved.value ?? 'missing'}`
+        outcome.left.push({ kind: 'key', label: kuboKey.key, why })
+      } else {
+        outcome.moved.push(infoOf(moved.value === null ? { ...moved, note: noRecord } : moved))
+      }
     } catch (error) {
       signal?.throwIfAborted()
       if (codeOf(error) === 'KUBO_UNREACHED') throw error
@@ -106,22 +116,39 @@ function freeNameFor({ key, peer }: KuboKey, existing: readonly { key: string }[
   return isTaken ? `${name}-${peer.slice(-6)}` : name
 }
 
-/** Undefined if the name was never published, or its record has expired. */
-async function lastRecord(
-  { kubo, signer }: KeysDeps,
-  name: string,
-  options: Abortable,
-): Promise<IpnsRecord | undefined> {
+/** True if a name has another value than in Kubo, which is not known to be a later one. */
+function isBehind({ value, sequence }: { value: string | null; sequence?: number | null }, last: LastValue): boolean {
+  if (value === last.value) return false
+  if (value === null || last.sequence === undefined) return true
+
+  return (sequence ?? 0) <= last.sequence
+}
+
+/** Undefined if the name was never published, or its record has expired. Throws if Kubo does not say which it is. */
+async function lastValue({ kubo, signer }: KeysDeps, name: string, options: Abortable): Promise<LastValue | undefined> {
+  const bytes = await recordBytes(kubo, name, options)
+  const record = bytes && (await verifyIpnsRecord(bytes, parseIpnsName(name), { signer, nowMs: 0 }))
+  if (record) return { value: record.value, sequence: Number(record.sequence), ttlMs: record.ttlMs }
+
+  // An old Kubo, or one that runs offline, gives out no records, but still resolves its own names.
+  try {
+    const { Path: path } = await kubo.one('name/resolve', { arg: name, recursive: 'false', nocache: 'true' }, options)
+    return { value: String(path) }
+  } catch (error) {
+    if (isRefusal(error) && noValuePattern.test(sentenceOf(error))) return undefined
+    throw error
+  }
+}
+
+async function recordBytes(kubo: KuboClient, name: string, options: Abortable): Promise<Uint8Array | undefined> {
   const ignoreRefusal = (error: unknown): undefined => {
     if (!isRefusal(error)) throw error
   }
 
   // `name/get` is new in Kubo 0.40.
-  let bytes = await kubo.whole('name/get', { arg: name }, options).catch(ignoreRefusal)
-  if (!bytes) {
-    const event = await kubo.one('routing/get', { arg: name }, options).catch(ignoreRefusal)
-    bytes = event && Buffer.from(String(event.Extra), 'base64')
-  }
+  const bytes = await kubo.whole('name/get', { arg: name }, options).catch(ignoreRefusal)
+  if (bytes) return bytes
 
-  return bytes && (await verifyIpnsRecord(bytes, parseIpnsName(name), { signer, nowMs: 0 }))
+  const event = await kubo.one('routing/get', { arg: name }, options).catch(ignoreRefusal)
+  return event && Buffer.from(String(event.Extra), 'base64')
 }
