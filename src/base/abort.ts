@@ -1,8 +1,10 @@
 // Deadlines and cancellation. Every operation derives a short-lived signal from its caller's, and removes its listener
 // from the caller's signal when it ends. Otherwise listeners would pile up on long-lived signals (nodejs/node#52635).
+
 import type { Clock } from './clock.ts'
 import { BaseError } from './errors.ts'
 import { abandoned } from './failures.ts'
+import { runningStep } from './step-progress.ts'
 
 /** The last argument of every function that can be cancelled while it waits. */
 export interface Abortable {
@@ -19,6 +21,7 @@ export async function withDeadline<T>(
   { signal }: Abortable = {},
 ): Promise<T> {
   signal?.throwIfAborted()
+  runningStep()?.note()
 
   const controller = new AbortController()
   const onAbort = () => controller.abort(signal?.reason)

@@ -1,8 +1,10 @@
 // Limits the concurrent file system calls on each disk other than the system disk. Node.js runs them on a small thread
 // pool, and a call to a disk that hangs blocks its thread. Without a limit, one such disk would soon block every
 // thread.
+
 import { systemClock } from './clock.ts'
 import { Slots } from './slots.ts'
+import { awaitingDisk } from './step-progress.ts'
 
 /** The size of the thread pool. launch.js sets it to 16; an application that embeds a peer has 4 by default. */
 export const poolThreads: number = Number(process.env.UV_THREADPOOL_SIZE) || 4
@@ -10,7 +12,7 @@ const callsMax = Math.max(1, Math.min(4, Math.floor(poolThreads / 2)))
 
 export type DiskCalls = <T>(call: () => Promise<T>) => Promise<T>
 
-export const unbounded: DiskCalls = (call) => call()
+export const unbounded: DiskCalls = (call) => awaitingDisk(call())
 
 /**
  * Returns a function that runs at most `callsMax` calls concurrently. Each call must make one system call at a time,
@@ -18,10 +20,12 @@ export const unbounded: DiskCalls = (call) => call()
  */
 export function boundedCalls(): DiskCalls {
   const slots = new Slots(callsMax)
-  return async (call) => {
+  const inTurn: DiskCalls = async (call) => {
     const giveBack = await slots.take(1)
     return await call().finally(giveBack)
   }
+
+  return (call) => awaitingDisk(inTurn(call))
 }
 
 /** Devices by mount point, and the length of the longest mount point. */
@@ -68,7 +72,7 @@ function deviceOf(path: string): string | undefined {
 /** Runs a file system call within the limit of the path's disk. */
 export function onDisk<T>(path: string, call: () => Promise<T>): Promise<T> {
   const disk = diskOf(path)
-  if (disk === '') return call()
+  if (disk === '') return unbounded(call)
 
   const state = byDisk.get(disk) ?? { calls: boundedCalls(), waiting: 0, sinceMs: 0 }
   byDisk.set(disk, state)

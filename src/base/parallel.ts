@@ -1,5 +1,6 @@
 // Processes items with bounded concurrency. The first failure is passed to the caller and no further item is started,
 // so work that should continue after a failure must catch its own errors.
+import { runningStep } from './step-progress.ts'
 
 export async function eachOf<T>(
   items: Iterable<T>,
@@ -10,7 +11,10 @@ export async function eachOf<T>(
   let hasFailed = false
   // All lanes take their items from the same iterator.
   const lane = async () => {
-    for (let next = iterator.next(); !next.done && !hasFailed; next = iterator.next()) await work(next.value)
+    for (let next = iterator.next(); !next.done && !hasFailed; next = iterator.next()) {
+      await work(next.value)
+      runningStep()?.note()
+    }
   }
 
   const lanes = Array.from({ length: atATime }, () =>

@@ -1,5 +1,5 @@
 // The one place where a peer's background jobs report that they fail or are stuck. Every `WorkerLoop` does so after each
-// step, and the health monitor turns the reports into problems.
+// step, and is asked while a step runs. The health monitor turns the reports into problems.
 import type { Clock } from './clock.ts'
 
 export interface Setback {
@@ -17,7 +17,7 @@ export interface Setback {
    * - `stranger`: it waits for another person's machine, which may often be off.
    */
   cause: 'local' | 'network' | 'hub' | 'stranger'
-  /** Set if a worker's steps throw. A problem of that folder, or of a disk, may then say the same. */
+  /** Set if a worker's steps throw or stall. A problem of that folder, or of a disk, may then say the same. */
   failure?: { folderId: string | undefined; isOfDisk: boolean }
 }
 
@@ -27,11 +27,19 @@ export interface DatedSetback extends Setback {
   latestMs: number
 }
 
+export interface RunningJob {
+  /** Set while the job's present step makes no progress. */
+  stall(): Setback | undefined
+}
+
 export class Setbacks {
+  /** The jobs that are in a step. A step that hangs cannot report anything. */
+  readonly running = new Set<RunningJob>()
   /** Called when a setback begins, ends or changes its cause. */
   onChange = (): void => {}
   readonly #clock: Clock
   readonly #byJob = new Map<object, DatedSetback[]>()
+  #stalledSinceMs = new Map<RunningJob, number>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -57,7 +65,22 @@ export class Setbacks {
   }
 
   all(): DatedSetback[] {
-    return [...this.#byJob.values()].flat()
+    return [...[...this.#byJob.values()].flat(), ...this.#stalls()]
+  }
+
+  #stalls(): DatedSetback[] {
+    const nowMs = this.#clock.monotonicMs()
+    const before = this.#stalledSinceMs
+    this.#stalledSinceMs = new Map()
+
+    return [...this.running].flatMap((job) => {
+      const stall = job.stall()
+      if (!stall) return []
+
+      const sinceMs = before.get(job) ?? nowMs
+      this.#stalledSinceMs.set(job, sinceMs)
+      return { ...stall, sinceMs, latestMs: nowMs }
+    })
   }
 }
 

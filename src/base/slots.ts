@@ -1,5 +1,6 @@
 // A first-in, first-out counting semaphore for resources such as open files or bytes of memory. `take` needs no abort
 // signal: cancelled operations release their slots, which ends the wait.
+import { runningStep } from './step-progress.ts'
 
 export class Slots {
   readonly #capacity: number
@@ -18,7 +19,9 @@ export class Slots {
       const { promise, resolve } = Promise.withResolvers<void>()
       // `#give` subtracts the amount before it wakes this call.
       this.#waiting.push({ amount: taken, wake: resolve })
+      const endQueuing = runningStep()?.beginQueuing()
       await promise
+      endQueuing?.()
     } else {
       this.#free -= taken
     }

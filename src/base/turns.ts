@@ -1,12 +1,22 @@
 // Runs async tasks one at a time. Each starts when all earlier ones have succeeded or failed.
 
 import { handledElsewhere } from './failures.ts'
+import { runningStep } from './step-progress.ts'
+
+function after<T>(earlier: Promise<unknown>, work: () => Promise<T>): Promise<T> {
+  const endQueuing = runningStep()?.beginQueuing()
+
+  return earlier.then(() => {
+    endQueuing?.()
+    return work()
+  })
+}
 
 export class Turns {
   #last: Promise<unknown> = Promise.resolve()
 
   run<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(work)
+    const turn = after(this.#last, work)
     // The caller receives the failure, and the next task still runs.
     this.#last = turn.catch(handledElsewhere)
     return turn
@@ -28,7 +38,7 @@ export class TurnsByKey<K> {
 
   run<T>(key: K, work: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key)
-    const turn = before ? before.then(work) : work()
+    const turn = before ? after(before, work) : work()
     const ended = turn.catch(handledElsewhere).then(() => {
       if (this.#last.get(key) === ended) this.#last.delete(key)
     })

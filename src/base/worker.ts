@@ -13,6 +13,7 @@ import { sentenceOf } from './errors.ts'
 import { type CountingLog, isDiskFailure, isLocalFailure, waitCancelled } from './failures.ts'
 import type { Scope } from './scope.ts'
 import type { Setback } from './setbacks.ts'
+import { StepProgress, stallTexts } from './step-progress.ts'
 
 /** When the worker's next step should run. */
 export type StepResult = { next: 'now' } | Later | { next: 'never' }
@@ -121,6 +122,8 @@ export class WorkerLoop {
   /** Set while the steps keep failing. */
   #failing: Setback | undefined
   #running: Promise<void> | undefined
+  /** Set while a step runs. */
+  #progress: StepProgress | undefined
 
   constructor(deps: LoopDeps & { worker: Worker }) {
     this.#worker = deps.worker
@@ -154,18 +157,49 @@ export class WorkerLoop {
     return this.#lastError === undefined ? status : { ...status, lastError: this.#lastError }
   }
 
+  /** Set while the running step makes no progress. */
+  stall(): Setback | undefined {
+    const stall = this.#progress?.stall
+    if (!stall) return undefined
+
+    const { name } = this.#worker
+    const isOfDisk = stall === 'disk'
+    const trouble = stallTexts[stall]
+
+    return {
+      subject: `stalled ${name}`,
+      what: `the background task '${name}' ${trouble} (${this.#worker.status()})`,
+      mend: isOfDisk
+        ? 'check the disk or network share; the task continues when it answers'
+        : 'if this lasts, restart the peer',
+      summary: `a background task ${trouble}`,
+      cause: isOfDisk ? 'local' : 'network',
+      failure: { folderId: this.#folderId, isOfDisk },
+    }
+  }
+
+  #step(signal: AbortSignal): Promise<StepResult> {
+    this.#progress = new StepProgress(this.#clock)
+    this.#log.setbacks?.running.add(this)
+
+    return this.#progress.run(() => this.#worker.step(signal))
+  }
+
   async #run(): Promise<void> {
     const stop = this.#stop.signal
     while (!stop.aborted) {
       let result: StepResult
       try {
         this.#woken = false
-        result = await this.#worker.step(stop)
+        result = await this.#step(stop)
         this.#failuresInARow = 0
         this.#failing = undefined
       } catch (error) {
         if (stop.aborted) return
         result = this.#noteFailure(error)
+      } finally {
+        this.#progress = undefined
+        this.#log.setbacks?.running.delete(this)
       }
       if (result.next === 'never') return
       this.#reportSetbacks()

@@ -1,8 +1,15 @@
 // The loop that runs background work: when it steps, how it backs off, and how it stops.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Activity } from '../../src/base/activity.ts'
+import { sleep, systemClock } from '../../src/base/clock.ts'
+import { onDisk } from '../../src/base/disk-calls.ts'
+import { countingLog } from '../../src/base/failures.ts'
 import { lineLog, silentLog } from '../../src/base/log.ts'
+import { eachOf } from '../../src/base/parallel.ts'
+import { stallTimes } from '../../src/base/step-progress.ts'
+import { Turns } from '../../src/base/turns.ts'
 import { type StepResult, type Worker, WorkerLoop } from '../../src/base/worker.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
@@ -138,4 +145,47 @@ test('a rest delays even a woken worker, and does not delay stopping', async () 
 
   assert.deepEqual(steppedMs, [0, 1_000, 2_000])
   assert.equal(clock.pendingTimers, 0)
+})
+
+function watched(step: (clock: VirtualClock) => Promise<unknown>) {
+  const clock = new VirtualClock()
+  const log = countingLog(silentLog, clock)
+  const run = async (): Promise<StepResult> => step(clock).then(() => ({ next: 'never' }))
+  new WorkerLoop({ worker: { name: 'digging', status: () => 'a hole', step: run }, clock, log }).start()
+
+  return { clock, summaries: () => log.setbacks!.all().map(({ cause, summary }) => `${cause}: ${summary}`) }
+}
+
+test('a step without progress is a setback until it ends', async () => {
+  const end = Promise.withResolvers<void>()
+  const { clock, summaries } = watched(() => end.promise)
+  await clock.advance(stallTimes.otherMs - 1)
+  assert.deepEqual(summaries(), [])
+  await clock.advance(1)
+  assert.deepEqual(summaries(), ['network: a background task makes no progress'])
+
+  end.resolve()
+  await clock.advance(1)
+  assert.deepEqual(summaries(), [])
+})
+
+test('a long step is not stalled while it makes progress or waits for its turn', async () => {
+  const turns = new Turns()
+  const items = Array.from({ length: 60 })
+  const busy = watched((clock) => turns.run(() => eachOf(items, 1, () => sleep(clock, 60_000))))
+  const queued = watched(() => turns.run(async () => {}))
+
+  for (const { clock, summaries } of [queued, busy]) {
+    await clock.advance(3 * stallTimes.otherMs)
+    assert.deepEqual(summaries(), [])
+  }
+})
+
+test('a step whose disk does not answer is a local setback', (t) => {
+  const now = t.mock.method(systemClock, 'monotonicMs', () => 0)
+  const { summaries } = watched(() => onDisk('/share/file', () => new Promise(() => {})))
+  assert.deepEqual(summaries(), [])
+
+  now.mock.mockImplementation(() => stallTimes.diskMs)
+  assert.deepEqual(summaries(), ['local: a background task waits for a disk that does not answer'])
 })

@@ -31,7 +31,11 @@ const inLayer4 = (packages: string[], imports: string[] = ['base', 'core']): Com
 
 /** The components of src, by directory name. */
 const components: Record<string, Component> = {
-  base: { layer: 0, imports: [], packages: ['node:http', 'node:crypto', 'node:fs', 'node:os', 'node:timers'] },
+  base: {
+    layer: 0,
+    imports: [],
+    packages: ['node:async_hooks', 'node:http', 'node:crypto', 'node:fs', 'node:os', 'node:timers'],
+  },
   advice: { layer: 1, imports: ['base'], packages: [] },
   core: {
     layer: 2,

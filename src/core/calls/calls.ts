@@ -1,10 +1,12 @@
 // Request/response calls between peers for one protocol. All requests from one peer to another share one long-lived
 // stream, which is opened on demand and reopened by the next request if it breaks. Requests are never retried
 // automatically, since only the caller knows whether that is safe. Urgent requests share a second stream.
+
 import type { Clock } from '../../base/clock.ts'
 import { sleep } from '../../base/clock.ts'
 import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
+import { runningStep } from '../../base/step-progress.ts'
 import { CoreError } from '../block.ts'
 import { limits } from '../limits.ts'
 import type { PeerId } from '../peer.ts'
@@ -67,6 +69,7 @@ class StreamCalls implements Calls {
   async call(peer: PeerId, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     if (this.#closed) throw stoppingError()
     checkPayload(request, 'request')
+    runningStep()?.note()
 
     const clients = options.isUrgent ? this.#urgentClients : this.#clients
     return this.#clientFor(peer, clients).call(request, options)

@@ -1,12 +1,16 @@
 // Measures how long a fetch has gone without receiving a block, a substantial part of a block, or any byte. The session
 // decides which suppliers to blame.
+
 import type { Clock } from '../../base/clock.ts'
+import { runningStep } from '../../base/step-progress.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { exchangeLimits } from './limits.ts'
 
 export class StallTracker {
   readonly #clock: Clock
+  /** The background step that has started the fetch, if one has. */
+  readonly #step = runningStep()
   #lastBlockMs: number
   /** When each supplier last sent a substantial part of a block that is still incomplete. */
   readonly #parts = new Map<PeerId, number>()
@@ -33,6 +37,7 @@ export class StallTracker {
    * case they do not count as progress.
    */
   countBytes(bytes: number, suppliers: number): boolean {
+    this.#step?.note()
     this.#lastByteMs = this.#clock.monotonicMs()
     this.#bytesSinceBlock += bytes
     const outstandingBytesMax = Math.max(exchangeLimits.fetchBytesMax, suppliers * limits.blockBytesMax)

@@ -6,6 +6,7 @@ import { systemClock } from '../../../base/clock.ts'
 import { diskOf } from '../../../base/disk-calls.ts'
 import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
+import { awaitingDisk } from '../../../base/step-progress.ts'
 import { cidFrom } from '../../../core/cid.ts'
 import { limits } from '../../../core/limits.ts'
 import type { AddRun } from '../add/add-run.ts'
@@ -68,7 +69,7 @@ const threads = new Map<string, FileThread>()
 function perform(task: Task, transfer: ArrayBuffer[] = []): Promise<Done> {
   const disk = diskOf(firstPathOf(task) ?? '')
   if (!threads.get(disk)?.isOpen) threads.set(disk, new FileThread())
-  return threads.get(disk)!.perform(task, transfer)
+  return awaitingDisk(threads.get(disk)!.perform(task, transfer))
 }
 
 function firstPathOf(task: Task): string | undefined {

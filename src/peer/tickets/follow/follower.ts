@@ -9,6 +9,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { type CountingLog, loggedUnlessAborted } from '../../../base/failures.ts'
 import type { Setback } from '../../../base/setbacks.ts'
+import { runningStep, type StepProgress, stallTexts } from '../../../base/step-progress.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import { IncompleteError } from '../../../content/files/write/missing.ts'
 import { timeOf } from '../../../core/units.ts'
@@ -22,10 +23,14 @@ export interface FollowerDeps {
   expiredBeforeMs: (periodMs: number) => number
 }
 
+type Standing = Pick<FollowInfo, 'state' | 'checked' | 'why'>
+
 export class LinkFollower implements Worker {
   readonly name = 'following a link'
   /** The result of the last check. */
-  standing: Pick<FollowInfo, 'state' | 'checked' | 'why'> = { state: 'unchecked' }
+  #standing: Standing = { state: 'unchecked' }
+  /** Set during a check. */
+  #progress: StepProgress | undefined
   readonly #deps: FollowerDeps
   readonly #followed: Followed
   readonly #path: string
@@ -43,6 +48,13 @@ export class LinkFollower implements Worker {
     this.#repairedAtMs = deps.clock.monotonicMs()
   }
 
+  get standing(): Standing {
+    const stall = this.#progress?.stall
+    if (!stall) return this.#standing
+
+    return { ...this.#standing, state: 'waiting', why: `the update ${stallTexts[stall]}` }
+  }
+
   status(): string {
     return `${this.#path}: ${this.standing.state}`
   }
@@ -53,13 +65,14 @@ export class LinkFollower implements Worker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const onProgress = (): void => {
-      this.standing = { state: 'updating' }
+      this.#standing = { state: 'updating' }
     }
 
     // Some disks do not update the times of directories, so everything is compared from time to time.
     const nowMs = this.#deps.clock.monotonicMs()
     const repairs = nowMs - this.#repairedAtMs >= guestTimes.tidyEveryMs
 
+    this.#progress = runningStep()
     try {
       this.noteChecked(await this.#followed.update({ signal, onProgress, repairs }))
       if (repairs) this.#repairedAtMs = nowMs
@@ -70,6 +83,8 @@ export class LinkFollower implements Worker {
       signal.throwIfAborted()
       if (codeOf(error) === 'REF_NOT_FOUND') return { next: 'never' }
       this.#noteFailure(error)
+    } finally {
+      this.#progress = undefined
     }
 
     this.#quietChecks++
@@ -83,14 +98,14 @@ export class LinkFollower implements Worker {
     const checked = timeOf(clock.nowMs())
 
     if (missing.listed.length === 0) {
-      this.standing = { state: isSnapshot ? 'snapshot' : 'current', checked }
+      this.#standing = { state: isSnapshot ? 'snapshot' : 'current', checked }
       this.#setback = undefined
     } else {
       const why = sentenceOf(new IncompleteError(missing))
       const setback = this.#incompleteSetback(why)
       if (setback.what !== this.#setback?.what) log.warn(setback.what)
 
-      this.standing = { state: 'incomplete', checked, why }
+      this.#standing = { state: 'incomplete', checked, why }
       this.#setback = setback
     }
     if (!got) return
@@ -104,9 +119,9 @@ export class LinkFollower implements Worker {
   #noteFailure(error: unknown): void {
     const state = ['LINK_ENDED', 'LINK_PASSWORD'].includes(codeOf(error) ?? '') ? 'ended' : 'waiting'
     const why = sentenceOf(error)
-    if (state !== this.standing.state) this.#deps.log.warn(`${this.#path} is not updated: ${why}`)
+    if (state !== this.#standing.state) this.#deps.log.warn(`${this.#path} is not updated: ${why}`)
 
-    this.standing = { state, why }
+    this.#standing = { state, why }
     this.#setback = this.#setbackOf(error)
   }
 
@@ -124,7 +139,7 @@ export class LinkFollower implements Worker {
     const stopCommand = `'${commands.followRm(this.#path)}' stops following, and keeps the files`
     const isOwnerAway = ['LINK_UNAVAILABLE', 'TIMED_OUT'].includes(codeOf(error) ?? '')
     const advice =
-      this.standing.state === 'ended' ? 'ask its owner for a new ticket' : 'it is tried again automatically'
+      this.#standing.state === 'ended' ? 'ask its owner for a new ticket' : 'it is tried again automatically'
 
     return {
       subject: `follow ${this.#path}`,
