@@ -223,6 +223,9 @@ const leaveResult = object({
   unpinned,
   endingKeys,
   endingUploads,
+  unreleased: optional(
+    list(text(), 'replaced content that stays pinned, because no member could take over its release'),
+  ),
   keptKeys: optional(list(text(), 'the names of the access keys that another admin has taken over')),
   unconfirmed,
 })

@@ -3,7 +3,7 @@
 import { allowPartial } from './listing.ts'
 import { byIpnsName, resolved } from './names.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { bytes, count, nullable, object, optional, quantity, type TypeOf, text } from './schema.ts'
+import { bytes, count, flag, nullable, object, optional, quantity, type TypeOf, text } from './schema.ts'
 
 const byKey = positional<[name: string]>({ name: text('the name of a key, such as www') })
 
@@ -14,6 +14,7 @@ const key = object({
   sequence: nullable(count()),
   copies: count('on how many machines the key is stored and can be read'),
   note: optional(text('why the value is not published')),
+  restorableUntil: optional(text('ISO 8601; only for a removed key')),
 })
 export type IpnsKeyInfo = TypeOf<typeof key>
 
@@ -52,13 +53,20 @@ export const ipnsOperations = {
     path: 'ipns/ls',
     summary: 'List the IPNS keys and their values',
     allows: 'read',
-    options: allowPartial,
+    options: { ...allowPartial, removed: optional(flag('list the removed keys that can be restored instead')) },
     gives: 'many',
     result: key,
   }),
   remove: operation({
     path: 'ipns/rm',
-    summary: 'Remove an IPNS key for good; its last record stays valid until it expires',
+    summary: 'Remove an IPNS key, which can be restored for 7 days; its last record stays valid until it expires',
+    allows: 'manage',
+    positional: byKey,
+    result: key,
+  }),
+  restore: operation({
+    path: 'ipns/restore',
+    summary: 'Restore an IPNS key that was removed within the last 7 days',
     allows: 'manage',
     positional: byKey,
     result: key,

@@ -110,6 +110,7 @@ export const pin = object({
   bytesToGo: count('bytes that members still have to fetch'),
   bytesPerSecond: number('current replication rate'),
   expires: optional(text('ISO 8601; absent if the pin does not expire')),
+  waitsFor: optional(text('a name that points to the pin; the expiry is postponed while one does')),
   overruled: copiesReport.overruled,
   final: optional(flag('after a removal: the pin was local, so it has no trash and cannot be restored')),
   note: optional(text('explanation if the request cannot be fully met yet, or has less effect than it asks for')),

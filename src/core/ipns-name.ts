@@ -22,6 +22,7 @@ const hashPrefix = Uint8Array.of(0x12, 0x20)
 
 /** The records of IPNS keys. Below `release/`, members of every release accept only the writes of admins. */
 export const ipnsKeyPrefix = 'release/ipns/'
+export const removedIpnsKeyPrefix = 'release/ipns-removed/'
 
 /** A parsed `/ipns/NAME/a/b`. */
 export interface IpnsRef {

@@ -10,6 +10,7 @@ import { sourceAt } from '../source.ts'
 export const registerIpns: Register = (parent) => {
   const ipns = parent.command('ipns').description('manage IPNS keys, or watch a name')
   registerKeys(ipns)
+  registerRemoval(ipns)
 
   define(ipns, {
     name: 'watch',
@@ -65,24 +66,45 @@ const registerKeys: Register = (ipns) => {
   define(ipns, {
     name: 'ls',
     summary: 'list the keys, with their IPNS names and values',
-    flags: [partialFlag],
+    flags: [['--removed', 'list the removed keys that can be restored'], partialFlag],
     examples: ['potluck ipns ls'],
     action: onPeer(async ({ peer, output, signal }, _args, flags) => {
-      for await (const info of peer.ipns.list({ ...partialOf(flags), signal })) {
+      for await (const info of peer.ipns.list({
+        ...partialOf(flags),
+        removed: flags.removed as true | undefined,
+        signal,
+      })) {
         await output.result(info, lineOf(info))
         if (info.note) output.say(`${info.key}: ${info.note}`)
       }
     }),
   })
+}
 
+const registerRemoval: Register = (ipns) => {
   define(ipns, {
     name: 'rm',
     args: '<name>',
-    summary: `remove a key for good; without a copy from '${commands.ipnsExport()}', its name can never change again`,
+    summary: 'remove a key; it can be restored for 7 days',
     examples: ['potluck ipns rm www'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const info = await peer.ipns.remove(name, { signal })
       await output.result(info, info.name)
+
+      const then = 'after that, its name can change again only with an exported copy'
+      output.say(`for 7 days '${commands.ipnsRestore(info.key)}' brings the key back; ${then}`)
+    }),
+  })
+
+  define(ipns, {
+    name: 'restore',
+    args: '<name>',
+    summary: 'restore a key that was removed within the last 7 days, and print its IPNS name',
+    examples: ['potluck ipns restore www'],
+    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
+      const info = await peer.ipns.restore(name, { signal })
+      await output.result(info, info.name)
+      output.say(`the key is back as '${info.key}'`)
     }),
   })
 }

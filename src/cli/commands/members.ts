@@ -110,6 +110,8 @@ const registerLeave: Register = (parent) =>
         output.say(`warning: ${uploadText(upload)} has ended; its client must start it again`)
       for (const { message } of left.unshared ?? [])
         output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
+      for (const cid of left.unreleased ?? [])
+        output.say(`no member could take over the release of ${cid}; '${commands.pinRm(cid)}' on one of them unpins it`)
       if (left.unpinned) output.say(unpinnedWarning(left.unpinned))
       if (left.short) {
         const short = left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`

@@ -27,6 +27,11 @@ export function newNameTag(name: string, version: string, random: Random): strin
   return prefixOfVersion(name, version) + unique.slice(0, 5)
 }
 
+/** The tag of a request whose expiry came together with this name, and so does not wait for it. */
+export function expiryTagOf(name: string): string {
+  return `=${hashOf(name.normalize('NFC'), 8)}`
+}
+
 /** True for the tag, or the ID, of a request that a name has made. */
 export function isOfAnyName(tagOrId: string | undefined): boolean {
   return tagOrId?.startsWith(marker) === true

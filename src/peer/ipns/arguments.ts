@@ -55,3 +55,30 @@ export function findKey<Key extends StoredKey>(listing: Concluded<Key[]>, given:
   const shown = given.slice(0, ipnsLimits.labelCharactersMax)
   throw new NodeError('KEY_UNKNOWN', `there is no IPNS key '${shown}'; '${commands.ipnsLs()}' lists them`)
 }
+
+/** Like `findKey`, among removed keys that are sorted from the last removed one. Throws KEY_UNKNOWN. */
+export function findRemovedKey<Key extends StoredKey>(listing: Concluded<Key[]>, given: string): Key {
+  const bareName = given.replace(/^\/ipns\//, '')
+  const isMeant = ({ label, name }: Key): boolean =>
+    label === given.normalize('NFC') || formatIpnsName(name) === bareName
+
+  const key = acceptPartial(listing).find(isMeant)
+  if (key) return key
+
+  requireConclusive(listing)
+  throw new NodeError(
+    'KEY_UNKNOWN',
+    `no removed IPNS key is called '${given}'; '${commands.ipnsLsRemoved()}' lists them`,
+  )
+}
+
+/** The label of a restored key: its own, unless another key has taken that. */
+export function restoredLabel(keys: readonly StoredKey[], label: string): string {
+  const taken = new Set(keys.map((key) => key.label))
+  const stem = label.slice(0, ipnsLimits.labelCharactersMax - '-restored-1000'.length).toWellFormed()
+
+  let free = label
+  for (let number = 1; taken.has(free); number++)
+    free = number === 1 ? `${stem}-restored` : `${stem}-restored-${number}`
+  return free
+}

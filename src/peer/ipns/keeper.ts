@@ -18,6 +18,7 @@ import type { NameAnnouncer } from './announcer.ts'
 import type { KeyStore } from './key-store.ts'
 import { ipnsTimes } from './limits.ts'
 import { readersOf, renewalDueMs, type SignedValue, type StoredKey } from './record.ts'
+import { deleteExpiredKeys } from './removed-keys.ts'
 
 interface KeeperDeps {
   store: KeyStore
@@ -40,12 +41,15 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
   #watches: (() => void)[] = []
   /** On the monotonic clock. */
   #listingDueMs = 0
+  /** When the trash is next emptied. A start has more urgent work. */
+  #trashDueMs: number
   /** A text that changes when the admins or this machine's tasks do. */
   #situation = ''
 
   constructor(deps: KeeperDeps) {
     super()
     this.#deps = deps
+    this.#trashDueMs = deps.clock.monotonicMs() + ipnsTimes.relistMs
     const { members, ledger, records } = deps.store.components
 
     const onGap = records.onGap(() => {
@@ -89,6 +93,7 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
     if (this.#watches.length === 0) return untilWoken
 
     if (clock.monotonicMs() >= this.#listingDueMs) await this.#list({ signal })
+    if (clock.monotonicMs() >= this.#trashDueMs) await this.#emptyTrash({ signal })
     if (store.components.isAlone) for (const name of this.#withheld) this.#changed.add(name)
 
     for (const name of [...this.#changed]) {
@@ -183,6 +188,12 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
       this.#listAfter(0)
       throw error
     }
+  }
+
+  async #emptyTrash(options: Abortable): Promise<void> {
+    const { store, clock } = this.#deps
+    this.#trashDueMs = clock.monotonicMs() + ipnsTimes.trashCheckMs
+    if (store.isAdmin(store.components.members.self)) await deleteExpiredKeys(store, options)
   }
 
   async #adopt(key: StoredKey, options: Abortable): Promise<void> {

@@ -6,45 +6,19 @@ import type { Random } from '../../base/random.ts'
 import { publicationKey } from '../../content/pins/pin.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import type { Found } from '../../content/records/types.ts'
-import { acceptPartial, type Concluded, joinReads, mapRead, pagesBelow } from '../../core/inconclusive.ts'
+import { acceptPartial, type Concluded, mapRead } from '../../core/inconclusive.ts'
 import type { IpnsKey } from '../../core/ipns-key.ts'
 import { ipnsKeyPrefix, parseIpnsName } from '../../core/ipns-name.ts'
 import { makeIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { equalRights } from '../../core/rights.ts'
 import type { Components } from '../node/assemble.ts'
 import { publicationOf } from '../publishing/record.ts'
+import { keyIn, type ListedKey, listKeys } from './key-listing.ts'
 import { ipnsLimits, ipnsTimes } from './limits.ts'
-import { encodeKey, type KeyState, readersOf, type SignedValue, type StoredKey, storedKeyOf } from './record.ts'
+import { encodeKey, type KeyState, readersOf, type SignedValue, type StoredKey } from './record.ts'
 import { openKey, sealKey } from './sealing.ts'
 
-export interface ListedKey extends StoredKey {
-  /** The members that answered and store a version of the record. */
-  holders: PeerId[]
-}
-
 export type ValueTerms = Omit<SignedValue, 'validUntilMs' | 'record'>
-
-export type KeyRecords = Pick<Components, 'isAlone' | 'ledger' | 'records'>
-
-function keyIn({ isAlone, ledger }: KeyRecords, found: Found): StoredKey | undefined {
-  return storedKeyOf(found, isAlone ? equalRights : ledger)
-}
-
-export async function listKeys(components: KeyRecords, { signal }: Abortable): Promise<Concluded<ListedKey[]>> {
-  const pages = pagesBelow(components.records, ipnsKeyPrefix, { signal, withCopies: true })
-
-  const keysByPage = await Array.fromAsync(pages, (page) =>
-    mapRead(page, ({ entries, copies }) =>
-      entries.flatMap((found) => {
-        const key = keyIn(components, found)
-        const holders = copies?.get(found.key)?.map(({ peer }) => peer) ?? []
-        return key ? [{ ...key, holders }] : []
-      }),
-    ),
-  )
-  return joinReads(keysByPage)
-}
 
 export class KeyStore {
   readonly components: Components
@@ -98,7 +72,14 @@ export class KeyStore {
       signal,
     })
 
-    return { ...state, name: key.name, sealed: [sealed], context: version, holders: [...from.owners, ...from.standIns] }
+    return {
+      ...state,
+      name: key.name,
+      sealed: [sealed],
+      context: version,
+      atMs: this.#clock.nowMs(),
+      holders: [...from.owners, ...from.standIns],
+    }
   }
 
   /** The machines that may read keys, sorted. `readers` may name admins that this machine has not heard of yet. */

@@ -1,9 +1,10 @@
 // The operations on IPNS keys. A key has a *label*, which its user chooses, and a *name*, which is its public key or
 // that key's hash. Operations accept either.
 import * as commands from '../../advice/commands.ts'
-import type { IpnsImportOptions, IpnsKeyInfo } from '../../api/ipns.ts'
-import type { LongOptions } from '../../api/operation.ts'
+import type { IpnsImportOptions, IpnsKeyInfo, ipnsOperations } from '../../api/ipns.ts'
+import type { LongOptions, OptionsOf } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { useFallback } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
 import { readAtMost } from '../../content/files/pull.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
@@ -11,11 +12,12 @@ import type { Found } from '../../content/records/types.ts'
 import { isPrivateBlock } from '../../core/block.ts'
 import { acceptPartial, itemsOf, mapRead, requireConclusive } from '../../core/inconclusive.ts'
 import { generateIpnsKey, type IpnsKey, type IpnsKeyKind, ipnsKeyBytesMax, parseIpnsKey } from '../../core/ipns-key.ts'
-import { formatIpnsName, ipnsKeyPrefix } from '../../core/ipns-name.ts'
+import { formatIpnsName } from '../../core/ipns-name.ts'
 import { verifyIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { requireRight } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
+import { timeOf } from '../../core/units.ts'
 import { type Publication, type PublishOptions, requireLifetime } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
@@ -23,12 +25,14 @@ import { requireRecords } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
-import { findKey, labelOf, requireFreeLabel, requireValue } from './arguments.ts'
-import { KeyStore, type ListedKey } from './key-store.ts'
+import { findKey, findRemovedKey, labelOf, requireFreeLabel, requireValue, restoredLabel } from './arguments.ts'
+import type { ListedKey } from './key-listing.ts'
+import { KeyStore } from './key-store.ts'
 import { ipnsLimits, ipnsTimes } from './limits.ts'
 import type { PublicNames } from './public-names.ts'
 import { type KeyState, nextSequence, readersOf, type SignedValue, type StoredKey } from './record.ts'
 import { valuesOfRef } from './ref-values.ts'
+import { deleteFromTrash, moveToTrash, removedKeys } from './removed-keys.ts'
 
 interface IpnsKeysDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
   operations: Operations
@@ -81,27 +85,38 @@ export class IpnsKeys {
         throw new NodeError('KEY_EXISTS', `this key exists already, as '${stored.label}'`)
 
       const before = stored ?? { label, renames: 0, sequence: undefined, signed: undefined }
-      const state = await this.#imported(store, key, before, options)
+      const state = { ...(await this.#imported(store, key, before, options)), isExported: true }
       return await infoOf(store, await store.write(key, state, found, { signal }), { signal })
     })
   }
 
   export(given: string, options: LongOptions): AsyncIterable<Uint8Array> {
-    const secretOf = async (signal: AbortSignal): Promise<Uint8Array> => {
-      const store = this.#adminStore()
-      return requireOpen(store, findKey(await store.list({ signal }), given)).bytes
-    }
-
-    return this.#deps.operations.stream(options, async function* (signal) {
-      yield await secretOf(signal)
-    })
+    return this.#deps.operations.stream(options, (signal) => this.#export(given, signal))
   }
 
-  list(options: LongOptions & { partial?: boolean | undefined }): AsyncIterable<IpnsKeyInfo> {
+  async *#export(given: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const store = this.#adminStore()
+    const key = findKey(await store.list({ signal }), given)
+    yield requireOpen(store, key).bytes
+    if (key.isExported) return
+
+    // The user has the key now, even if that cannot be recorded.
+    await this.#change({ signal }, async () => {
+      const { found, stored, secret } = await openLatest(store, key, { signal })
+      await store.write(secret, { ...stored, isExported: true }, found, { signal })
+    }).catch(useFallback)
+  }
+
+  list(options: OptionsOf<typeof ipnsOperations.list>): AsyncIterable<IpnsKeyInfo> {
     const storeOf = (): KeyStore => this.#store()
 
     return this.#deps.operations.stream(options, async function* (signal) {
       const store = storeOf()
+      if (options.removed) {
+        for (const key of itemsOf(await removedKeys(store, { signal }), options)) yield removedInfoOf(key)
+        return
+      }
+
       const sorted = mapRead(await store.list({ signal }), (all) =>
         all.toSorted((a, b) => (a.label < b.label ? -1 : 1)),
       )
@@ -112,10 +127,30 @@ export class IpnsKeys {
   remove(given: string, options: LongOptions): Promise<IpnsKeyInfo> {
     return this.#change(options, async (store, signal) => {
       const key = findKey(await store.list({ signal }), given)
-      await store.components.records.remove(ipnsKeyPrefix + key.name, { context: key.context, signal })
+      await moveToTrash(store, key, { signal })
       await this.#deps.publicNames.announce(key.name, { signal })
 
-      return { ...fieldsOf(key), copies: 0 }
+      return removedInfoOf({ ...key, atMs: this.#deps.clock.nowMs() })
+    })
+  }
+
+  /** Takes the last removed key of this label. If the label is in use again, the key gets another. */
+  restore(given: string, options: LongOptions): Promise<IpnsKeyInfo> {
+    return this.#change(options, async (store, signal) => {
+      const removed = findRemovedKey(await removedKeys(store, { signal }), given)
+      const all = requireConclusive(await store.list({ signal }))
+      const existing = all.find(({ name }) => name === removed.name)
+      if (existing) throw new NodeError('KEY_EXISTS', `this key exists already, as '${existing.label}'`)
+
+      const label = restoredLabel(all, removed.label)
+      requireRoom(all, label)
+
+      const found = requireConclusive(await store.read(removed.name, { signal }))
+      const restored = await store.write(requireOpen(store, removed), { ...removed, label }, found, { signal })
+      await deleteFromTrash(store, removed, { signal })
+      await this.#deps.publicNames.announce(removed.name, { signal })
+
+      return await infoOf(store, restored, { signal })
     })
   }
 
@@ -133,8 +168,7 @@ export class IpnsKeys {
       if (!force) requireFreeLabel(replaced, label)
 
       const renamed = await store.write(secret, { ...stored, label, renames: stored.renames + 1 }, found, { signal })
-      for (const { name, context } of replaced)
-        await store.components.records.remove(ipnsKeyPrefix + name, { context, signal })
+      for (const key of replaced) await moveToTrash(store, key, { signal })
 
       return { key: await infoOf(store, renamed, { signal }), hasReplaced: replaced.length > 0 }
     })
@@ -257,6 +291,10 @@ function fieldsOf({ label, name, signed, sequence }: StoredKey): Omit<IpnsKeyInf
     value: signed?.value ?? null,
     sequence: sequence === undefined ? null : Number(sequence),
   }
+}
+
+function removedInfoOf(key: StoredKey): IpnsKeyInfo {
+  return { ...fieldsOf(key), copies: 0, restorableUntil: timeOf(key.atMs + ipnsTimes.trashMs) }
 }
 
 async function infoOf(store: KeyStore, key: ListedKey, options: Abortable): Promise<IpnsKeyInfo> {

@@ -14,6 +14,9 @@ export const ipnsLimits = {
 export const ipnsTimes = {
   /** The default lifetime of a record. A cluster's names outlast the absence of all admins by two thirds of it. */
   lifetimeMs: 30 * 24 * 3_600_000,
+  /** How long a removed key can be restored: as long as a removed pin. */
+  trashMs: 7 * 24 * 3_600_000,
+  trashCheckMs: 24 * 3_600_000,
   /** How often the records are listed. Changes arrive through a watch, so listings only make up for lost messages. */
   relistMs: 3_600_000,
   /** The pause after a listing that too few members answered, and the longest one between looks at the wall clock. */

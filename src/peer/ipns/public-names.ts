@@ -18,6 +18,7 @@ import { NameAnnouncer, type PublicDht } from './announcer.ts'
 import { KeyKeeper } from './keeper.ts'
 import { KeyStore } from './key-store.ts'
 import { ipnsTimes } from './limits.ts'
+import { shareOwnValue } from './machine-values.ts'
 
 interface PublicNamesDeps extends Pick<OnlineDeps, 'clock' | 'random' | 'log' | 'activity'> {
   follow: OnlineLifecycle['follow']
@@ -110,10 +111,16 @@ export class PublicNames {
       return key && (await keeper.publicRecordOf(key, options))
     }
 
+    const ending = new AbortController()
+    const { signal } = ending
+    const sharing = shareOwnValue(components, { signal }).catch(logged(log, 'record the value of an IPNS name', signal))
+    scope.defer(() => sharing)
+
     const stopAnnouncing = components.isAlone ? this.announceIn(host.dht) : undefined
     runWorkers(scope, this.#deps, [keeper, this.#announcer])
 
     return () => {
+      ending.abort()
       this.#keeper = undefined
       stopAnnouncing?.()
       this.#announcer.hideAll()

@@ -3,7 +3,6 @@
 // Writes need no majority, so that a lone admin can keep a name alive. Concurrent values (*siblings*) are merged on
 // reading. The record's key is the IPNS name and not the label, so that no merge has to choose between two secret keys.
 import type { Found } from '../../content/records/types.ts'
-import { ipnsKeyPrefix } from '../../core/ipns-name.ts'
 import { descending } from '../../core/ipns-record.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -37,6 +36,7 @@ const values = message(
     // In decimal, because it has 64 bits.
     sequence: maybe(text('sequence number', 20)),
     signed: maybe(signedValue),
+    isExported: flag,
   }),
   { refuse: (what) => new NodeError('REQUEST_INVALID', `an IPNS key has ${what}`) },
 )
@@ -47,6 +47,8 @@ export interface KeyState {
   /** The highest sequence number that the name is known to have had. It is that of `signed`, if there is one. */
   sequence: bigint | undefined
   signed: SignedValue | undefined
+  /** The user has had the secret key as a file. A renewal by 0.7.0 forgets that. */
+  isExported?: boolean | undefined
 }
 
 export interface StoredKey extends KeyState {
@@ -55,12 +57,15 @@ export interface StoredKey extends KeyState {
   sealed: SealedKey[]
   /** The version that the next write replaces. */
   context: string
+  /** When the record was last written. */
+  atMs: number
 }
 
 type Sibling = KeyState & { sealed: SealedKey }
 
-export function encodeKey({ label, renames, sequence, signed }: KeyState, sealed: SealedKey): Uint8Array {
-  return values.encode({ label, renames, sealed, sequence: sequence?.toString(), signed })
+export function encodeKey(state: KeyState, sealed: SealedKey): Uint8Array {
+  const { label, renames, sequence, signed, isExported = false } = state
+  return values.encode({ label, renames, sealed, sequence: sequence?.toString(), signed, isExported })
 }
 
 /** Undefined unless the record has a valid value by an admin. A removal wins over a concurrent write. */
@@ -77,13 +82,15 @@ export function storedKeyOf(
   if (!newest || !lastNamed) return undefined
 
   return {
-    name: key.slice(ipnsKeyPrefix.length) as PeerId,
+    name: key.slice(key.lastIndexOf('/') + 1) as PeerId,
     label: lastNamed.label,
     renames: lastNamed.renames,
     sequence: newest.sequence,
     signed: newest.signed,
     sealed: decoded.map(({ sealed }) => sealed),
+    isExported: decoded.some(({ isExported }) => isExported),
     context,
+    atMs: Math.max(...byAdmins.map(({ atMs }) => atMs)),
   }
 }
 

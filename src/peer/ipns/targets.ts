@@ -1,4 +1,4 @@
-// Finds the IPNS key that points at some content, for the operations that would take that content away.
+// Finds the IPNS key that points at some content, for an operation that would unpublish it.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -8,10 +8,10 @@ import { targetOf } from '../../content/records/name-targets.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
 import { formatIpnsName } from '../../core/ipns-name.ts'
 import { NodeError } from '../home/errors.ts'
-import { type KeyRecords, listKeys } from './key-store.ts'
+import { type KeyRecords, listKeys } from './key-listing.ts'
 
 /** A key whose value begins with this CID, among those that the members who answer know. */
-export async function keyPointingAt(
+async function keyPointingAt(
   components: KeyRecords,
   cid: CID,
   options: Abortable,

@@ -8,6 +8,7 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { PinningDeps } from '../operations/pins.ts'
 import type { Reading } from '../operations/reading.ts'
+import type { PinReplacements } from '../operations/replace/replacements.ts'
 import type { Publishing } from '../publishing/publishing.ts'
 
 export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'gc' | 'connect' | 'pinList'> {
@@ -22,6 +23,7 @@ export interface RpcDeps
   extends Pick<OnlineDeps, 'home' | 'store' | 'readable' | 'environment' | 'linksOf' | 'clock' | 'random' | 'log'> {
   peer: RpcPeer
   operations: Operations
+  replacements: Pick<PinReplacements, 'around'>
   ipnsKeys: Pick<IpnsKeys, 'create' | 'rename'>
   publishing: Pick<Publishing, 'publishSupplied' | 'isPublished' | 'end'>
   /** Throws NO_PEER. */

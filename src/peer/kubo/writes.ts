@@ -13,6 +13,7 @@ import { Block, dagJoseCodec, inlineBytes, sha256Code } from '../../core/block.t
 import { limits } from '../../core/limits.ts'
 import type { BlockWriter, Lease, LeaseOptions, LinksOf } from '../../core/ports.ts'
 import { NodeError } from '../home/errors.ts'
+import { nameAt } from '../node/named-content.ts'
 import { notPublic } from '../node/public-pins.ts'
 import { contentOf } from '../operations/content.ts'
 import { requireUnnamed } from '../operations/names.ts'
@@ -220,6 +221,16 @@ export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
 
     return await unpinContent(deps.pinning(), cid, { isAutomatic: caller.keyId !== undefined, signal })
   })
+}
+
+/** Like `unpin`, except that a pin to which a name still points ends later, as programs move their name afterwards. */
+export async function unpinReplaced(context: RpcContext, old: CID, successor: CID): Promise<void> {
+  const { deps, caller, signal } = context
+  const name = await deps.operations.run({ signal }, (signal) => nameAt(deps.needOnline().components, old, { signal }))
+  if (name === undefined) return void (await unpin(context, old))
+
+  const options = { replaces: old.toString(), isByKey: caller.keyId !== undefined, signal }
+  await deps.replacements.around(options, async () => ({ cid: successor.toString() }))
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Visible } from '../../api/cluster.ts'
 import { publicationPrefix } from '../../content/pins/pin.ts'
 import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
 import type { Store } from '../../content/store/open.ts'
-import { ipnsKeyPrefix } from '../../core/ipns-name.ts'
+import { ipnsKeyPrefix, removedIpnsKeyPrefix } from '../../core/ipns-name.ts'
 import { locallyDefined, withdrawFolders, withdrawnFolders } from '../../folders/registry/withdrawn.ts'
 import type { Change } from '../home/change.ts'
 import { NodeError } from '../home/errors.ts'
@@ -30,7 +30,7 @@ export async function prepareArrival(store: Tables): Promise<void> {
   await withdrawFolders({ records, folders: store.table('folders') })
 
   // The new cluster's admins decide what it publishes, and its members would refuse the records of anybody else.
-  for (const prefix of [publicationPrefix, ipnsKeyPrefix]) {
+  for (const prefix of [publicationPrefix, ipnsKeyPrefix, removedIpnsKeyPrefix]) {
     for (const { key } of localRecords(records, prefix)) await deleteLocalRecords(records, key)
   }
 

@@ -9,7 +9,7 @@ import { Scope } from '../../base/scope.ts'
 import type { WorkerLoop } from '../../base/worker.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { openPins, type Pins } from '../../content/pins/pins.ts'
-import type { PinsDeps, PinsSettings, Roots } from '../../content/pins/ports.ts'
+import type { NameLookup, PinsDeps, PinsSettings, Roots } from '../../content/pins/ports.ts'
 import { Names } from '../../content/records/names.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Aliases } from '../../content/store/aliases.ts'
@@ -29,6 +29,7 @@ import { isolatedPorts } from './alone.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { openFormerRights } from './former-rights.ts'
 import type { LinkBlocks } from './link-blocks.ts'
+import { nameLookup } from './named-content.ts'
 import { openFetching, openPublishing } from './network-wiring.ts'
 import type { PublicPins } from './public-pins.ts'
 import { providing, announced as withAnnouncements } from './roots.ts'
@@ -156,7 +157,9 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const { announcer, ipns, workers } = await openPublishing(ports, settings, circles.readable.membership)
   const roots = withAnnouncements(ports.roots, announcer)
 
-  const pinsDeps = pinsDepsOf(ports, cluster, { exchange, announcer, roots })
+  const names = new Names({ records })
+  const lookUpNames = (): NameLookup => nameLookup({ isAlone, ledger, records, members, ipns, names })
+  const pinsDeps = { ...pinsDepsOf(ports, cluster, { exchange, announcer, roots }), lookUpNames }
   const pins: Pins = scope.use(await openPins(ports.spoil?.(pinsDeps) ?? pinsDeps, settings))
   const vault = scope.use(await VaultOpener.open(vaultDepsOf(clusterPorts, cluster, { exchange, sealed }), settings))
 
@@ -166,7 +169,6 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const ownLoops = runWorkers(scope, { clock, log, activity }, [...workers, ...pinWorkers, keys])
   const loops = [...ownLoops, ...cluster.loops]
 
-  const names = new Names({ records })
   const closing = scope.move()
   return {
     exchange,

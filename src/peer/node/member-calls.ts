@@ -1,4 +1,4 @@
-// Opens the small protocols with which members ask each other about buckets, links, keys, risks and problems.
+// Opens the small protocols with which members ask each other about buckets, links, keys, releases, risks and problems.
 import type { HttpGet } from '../../base/outgoing.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Calls } from '../../core/ports.ts'
@@ -9,6 +9,7 @@ import { answerLinkLists, linkListProtocol } from './link-lists.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { type Observer, problemsProtocol } from './observer.ts'
 import type { Online, OnlinePorts } from './online.ts'
+import { answerReleaseHandover, releaseHandoverProtocol } from './release-handover.ts'
 import { answerZoneRisk, zoneRiskProtocol } from './zone-risk.ts'
 
 export async function openMemberCalls(
@@ -16,8 +17,8 @@ export async function openMemberCalls(
   components: Components,
   scope: Scope,
   fetch: HttpGet,
-): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers' | 'buckets'>> {
-  const { clock, plainLinks, isExposed, inheritKey } = deps
+): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers' | 'releaseHandovers' | 'buckets'>> {
+  const { clock, plainLinks, isExposed, inheritKey, inheritRelease } = deps
   const { openCalls, ledger, members } = components
 
   return {
@@ -26,6 +27,9 @@ export async function openMemberCalls(
     linkLists: scope.use(await openCalls({ protocol: linkListProtocol, answer: answerLinkLists(ledger, plainLinks) })),
     keyHandovers: scope.use(
       await openCalls({ protocol: keyHandoverProtocol, answer: answerKeyHandover({ ledger, members }, inheritKey) }),
+    ),
+    releaseHandovers: scope.use(
+      await openCalls({ protocol: releaseHandoverProtocol, answer: answerReleaseHandover(components, inheritRelease) }),
     ),
     zoneRisks: scope.use(await openCalls({ protocol: zoneRiskProtocol, answer: answerZoneRisk(ledger, isExposed) })),
   }

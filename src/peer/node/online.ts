@@ -35,6 +35,7 @@ import type { PlainLink } from './link-lists.ts'
 import type { MachineNameSync } from './machines.ts'
 import type { AlertPorts, Observer } from './observer.ts'
 import type { visitorOf } from './recovery.ts'
+import type { InheritRelease } from './release-handover.ts'
 import type { Access } from './rotate.ts'
 import type { IsExposed } from './zone-risk.ts'
 
@@ -60,6 +61,7 @@ export interface OnlineDeps extends ActivityDeps {
   isExposed?: IsExposed
   /** Takes over an access key from another admin. */
   inheritKey?: InheritKey
+  inheritRelease?: InheritRelease
   observer?: Observer
   /** Answers the bucket requests that other members forward. */
   served?: BucketAnswers
@@ -129,6 +131,7 @@ export interface Online extends AsyncDisposable {
   /** Asks members whether the loss of a zone would lose data. */
   readonly zoneRisks: Calls
   readonly keyHandovers: Calls
+  readonly releaseHandovers: Calls
   /** Exchanges problems with members. */
   readonly problemCalls: Calls
   /** The hubs that this peer queries for providers. */

@@ -27,6 +27,7 @@ export function peerIpns({ operations, keys, follow, needOnline, clock, log }: P
     export: (name, options = {}) => keys.export(name, options),
     list: (options = {}) => keys.list(options),
     remove: (name, options = {}) => keys.remove(name, options),
+    restore: (name, options = {}) => keys.restore(name, options),
 
     watch: (name, options = {}) =>
       operations.stream(options, async function* (signal) {

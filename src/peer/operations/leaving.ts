@@ -1,5 +1,5 @@
-// The steps of `leave` around the handoff: sharing pending changes, naming or handing over access keys, and waiting for
-// multipart uploads.
+// The steps of `leave` around the handoff: sharing pending changes, handing over access keys and pending releases, and
+// waiting for multipart uploads.
 import type { Left } from '../../api/cluster.ts'
 import type { EndingUpload } from '../../api/pins.ts'
 import { sleep } from '../../base/clock.ts'
@@ -13,8 +13,9 @@ import { type Uploads, uploadLimits } from '../buckets/uploads.ts'
 import { handOverKey } from '../node/key-handover.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import { type BarrierDeps, publishPending } from './barrier.ts'
+import { handOverReleases, type PendingReleases } from './replace/handover.ts'
 
-interface LeavingDeps extends BarrierDeps {
+interface LeavingDeps extends BarrierDeps, PendingReleases {
   lifecycle: OnlineLifecycle
   keys: AccessKeys
   uploads: Uploads
@@ -63,6 +64,9 @@ class LeavingSteps {
     const endingKeys = acceptPartial(ownKeys).filter((key) => !keptKeys.includes(key))
     if (keptKeys.length > 0) this.details.keptKeys = keptKeys.map(({ name }) => name)
     if (endingKeys.length > 0) this.details.endingKeys = endingKeys
+
+    const unreleased = await handOverReleases(this.#deps, this.#deps.lifecycle.need(), { signal })
+    if (unreleased.length > 0) this.details.unreleased = unreleased
   }
 
   /** Runs after each handoff. True if it has waited for uploads, whose data then needs another handoff. */

@@ -126,7 +126,7 @@ function publicParts(parts: PeerParts) {
   }
 }
 
-function rpcOf(peer: LocalPeer, { ports, state, operations, publishing, ipnsKeys }: PeerParts): Rpc {
+function rpcOf(peer: LocalPeer, { ports, state, operations, publishing, ipnsKeys, replacements }: PeerParts): Rpc {
   const { home, store, readable, environment, linksOf, clock, random, log } = ports
   const { needOnline, pinning } = state
 
@@ -140,6 +140,7 @@ function rpcOf(peer: LocalPeer, { ports, state, operations, publishing, ipnsKeys
     operations,
     publishing,
     ipnsKeys,
+    replacements,
     needOnline,
     pinning,
     clock,

@@ -16,8 +16,10 @@ import type { PeerId } from '../../core/peer.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { ipnsInfo, type Publication, type PublishOptions } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
+import { shareOwnValue } from '../ipns/machine-values.ts'
 import type { Components } from '../node/assemble.ts'
-import { hasRecords, requireMember, requireRecords } from '../node/membership.ts'
+import { requireMember, requireRecords } from '../node/membership.ts'
+import { isIpnsName, type NameSources, nameAt } from '../node/named-content.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from './in-flight.ts'
@@ -65,6 +67,7 @@ function ipnsMethods({ operations, publishWithKey, needOnline, isOpen }: NamesDe
 
         const value = await publishable(ref, resolversOf(components), members.self, { signal })
         const { record, servers } = await ipns.publish(value, { lifetimeMs, ttlMs, signal })
+        await shareOwnValue(components, { signal })
         return { ...ipnsInfo(members.self, record), servers, network: isOpen() ? 'open' : 'private' }
       }),
 
@@ -171,22 +174,19 @@ export function localResolvers(
   return { folder, names: { get: async (name) => names.peek(name) }, ipns: { resolve } }
 }
 
-/** Throws STILL_NAMED if a name points at this content, or at a path inside it, and QUORUM_UNAVAILABLE if one may. */
-export async function requireUnnamed(
-  components: Pick<Components, 'members' | 'isAlone' | 'names'>,
-  cid: CID,
-  options: Abortable,
-): Promise<void> {
-  if (!hasRecords(components)) return
-
-  const name = await components.names.pointingAt(cid, options).catch((cause: unknown) => {
+/** Throws STILL_NAMED if a name of any kind points at this content, or at a path inside it, and QUORUM_UNAVAILABLE if one may. */
+export async function requireUnnamed(components: NameSources, cid: CID, options: Abortable): Promise<void> {
+  const name = await nameAt(components, cid, options).catch((cause: unknown) => {
     if (!isUnanswered(cause)) throw cause
     const why = `${cid} is kept, because a name may point to it (${option('force')} skips this check): ${sentenceOf(cause)}`
     throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
   })
   if (name === undefined) return
 
-  const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use ${option('force')}`
+  const first = isIpnsName(name)
+    ? `point it elsewhere with '${commands.namePublish()}'`
+    : `run '${commands.nameRm(name)}'`
+  const what = `the name '${name}' points to it; ${first} first, or use ${option('force')}`
   throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
 }
 

@@ -117,6 +117,7 @@ const protocols = {
   'web-offer/1.0.0': "open to every role: carries a hub's URL alone",
   'web-visit/1.0.0': 'test/interfaces/gateway/web-links.slow.test.ts: only from hubs',
   'key-handover/1': 'test/peer/routine/leave-keys.slow.test.ts: only between admins',
+  'release-handover/1': "test/peer/operations/named-content.slow.test.ts: a member's job gets no admin's rights",
   'known-invites/1': 'below',
   'kit/1': 'test/folders/private/kits.slow.test.ts: needs the key of a kit and no role',
   'forward/1': 'test/peer/node/access/rendezvous.slow.test.ts: needs no role, and leads only to the door of an issuer',

@@ -11,6 +11,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { hasExpiredRequest, mayBeRemoved } from '../expiry.ts'
 import type { HoldRequest } from '../messages.ts'
+import { awaitedName, isExpired, postponed } from '../named-expiry.ts'
 import { copiesOf, isTrash, type Pin } from '../pin.ts'
 import { isSmall } from '../small-pins.ts'
 import { afterExpiry, type Deadline } from '../trash.ts'
@@ -32,6 +33,8 @@ export interface DecisionInput extends ClusterState {
    * rewriting it would bring back former holders.
    */
   mayExpire: boolean
+  /** The names that point at each expired pin, by its key. A pin is missing while they are unknown. */
+  names?: ReadonlyMap<string, readonly string[]> | undefined
   queues?: ReadonlyMap<PeerId, QueuePosition>
 }
 
@@ -57,8 +60,11 @@ export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
   const { deadline, presence } = input
 
   if (hasExpiredRequest(input, pin, deadline)) {
-    if (!input.mayExpire) return { isSettled: false }
-    return { write: afterExpiry(pin, deadline.nowMs, input.trashMs, deadline.provenMs) }
+    const names = input.names && isExpired(pin, deadline.nowMs) ? input.names.get(tracked.key) : []
+    if (!input.mayExpire || !names) return { isSettled: false }
+
+    const kept = awaitedName(pin, names) === undefined ? pin : postponed(pin, deadline.nowMs)
+    return { write: afterExpiry(kept, deadline.nowMs, input.trashMs, deadline.provenMs) }
   }
 
   if (pin.pinRequests.length === 0) return decideEnded(tracked, input)

@@ -1,7 +1,7 @@
 // The pin commands of Kubo's RPC. They operate on the cluster's pins, which are all recursive.
 import { CID } from 'multiformats/cid'
 import { NodeError } from '../../../peer/home/errors.ts'
-import { pinAt, pinPath, unpin } from '../../../peer/kubo/writes.ts'
+import { pinAt, pinPath, unpin, unpinReplaced } from '../../../peer/kubo/writes.ts'
 import { type Call, type Command, several } from './command.ts'
 import { insteadOfDirectPins } from './left-out.ts'
 
@@ -49,7 +49,7 @@ async function updatePin(call: Call): Promise<object> {
   const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
   const to = await pinPath(call, call.args[1]!, from.label)
 
-  if (unpins && (await areTwoPins(call, from.cid, to))) await unpin(call, from.cid)
+  if (unpins && (await areTwoPins(call, from.cid, to))) await unpinReplaced(call, from.cid, to)
   return { Pins: [from.cid, to].map((cid) => call.options.cidText(cid)) }
 }
 

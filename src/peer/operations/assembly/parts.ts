@@ -13,6 +13,7 @@ import { Operations } from '../in-flight.ts'
 import { Overview } from '../overview/overview.ts'
 import { PageLinks } from '../page-links.ts'
 import { clusterPins, listPins } from '../pins.ts'
+import { type PendingReleases, releaseInheritor } from '../replace/handover.ts'
 import type { WaitDeps } from '../wait/deps.ts'
 import { peerWait } from '../wait/wait.ts'
 import type { PeerBase, PeerPorts } from './base.ts'
@@ -44,10 +45,15 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
 
   const findings = (options: Abortable) => monitor.safety(state.needOnline(), options).then(findingInfos)
   const folders = assembleFolders(base, { reading, findings, onNews: () => monitor.folderChanged() })
-  const { mounts, keys, served, uploads } = folders
+  const { mounts, keys, uploads } = folders
 
   const monitor: Monitor = assembleMonitor(base, { mounts, keys }, () => overview)
-  const lifecycle: OnlineLifecycle = assembleLifecycle(base, config, { mounts, keys, served, monitor }, () => overview)
+  const lifecycle: OnlineLifecycle = assembleLifecycle(
+    base,
+    config,
+    { ...content, ...folders, monitor },
+    () => overview,
+  )
   damagedPins.onChecked = () => monitor.wake()
 
   const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads, mounts })
@@ -91,9 +97,10 @@ function assembleMonitor(
 function assembleLifecycle(
   { ports, activities }: PeerBase,
   config: Config,
-  { mounts, keys, served, monitor }: Pick<PeerParts, 'mounts' | 'keys' | 'served' | 'monitor'>,
+  parts: Pick<PeerParts, 'mounts' | 'keys' | 'served' | 'monitor'> & PendingReleases,
   overview: () => Overview,
 ): OnlineLifecycle {
+  const { mounts, keys, served, monitor } = parts
   const barrier = { mounts: () => mounts, clock: ports.clock }
 
   return new OnlineLifecycle(
@@ -104,6 +111,7 @@ function assembleLifecycle(
       observer: monitor,
       served,
       inheritKey: keys.inherit,
+      inheritRelease: releaseInheritor(parts),
       beforeSnapshot: (folder, signal) => beforeSnapshot(barrier, folder, signal),
       isExposed: (zone, options) => overview().isExposed(zone, options),
     },

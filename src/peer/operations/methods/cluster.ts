@@ -13,13 +13,15 @@ import type { PeerParts } from '../assembly/parts.ts'
 import { forget } from '../forgetting.ts'
 import { invitation } from '../invited.ts'
 import { leave } from '../leaving.ts'
+import type { PendingReleases } from '../replace/handover.ts'
 import { inviteFriend, previewFriend } from '../setup/friend.ts'
 import { connectionsOf } from '../status.ts'
 
 type Deps = Pick<
   PeerParts,
   'ports' | 'state' | 'operations' | 'lifecycle' | 'monitor' | 'mounts' | 'keys' | 'uploads' | 'publicNames'
->
+> &
+  PendingReleases
 type LeaveOptions = NonNullable<Parameters<Peer['leave']>[0]>
 
 export interface ClusterMethods
@@ -122,13 +124,13 @@ function isForFriend({ friend, convert, rendezvous }: InviteOptions): boolean {
 }
 
 function leaveCluster(deps: Deps, options: LeaveOptions): Promise<Left> {
-  const { ports, operations, lifecycle, mounts, keys, uploads } = deps
+  const { ports, operations, lifecycle, mounts, keys, uploads, replacements, namedPins } = deps
 
   return operations.run(options, async (signal) => {
     mounts.requireNone()
     await deps.publicNames.shareKeys({ signal })
 
-    const leaving = { clock: ports.clock, mounts: () => mounts, lifecycle, keys, uploads }
+    const leaving = { clock: ports.clock, mounts: () => mounts, lifecycle, keys, uploads, replacements, namedPins }
     return await leave(leaving, { ...options, signal })
   })
 }

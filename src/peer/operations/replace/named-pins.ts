@@ -310,7 +310,7 @@ export class NamedPins {
       // This read also completes a write that a crash has interrupted.
       await names.current(name, options)
       // The next write of that name releases the root.
-      if (await names.pointingAt(cid, options)) return undefined
+      for await (const _name of names.pointingAt(cid, options)) return undefined
 
       const obstacle = await nameInTheWay(this.#deps, cid, options)
       if (obstacle === undefined) await removeLocalRoot(this.#deps.pinning(), cid, { isForNames: true })

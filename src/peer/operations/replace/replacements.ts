@@ -99,12 +99,8 @@ export class PinReplacements {
       .catch((error) => obstacleOf(error, signal))
     if (obstacle === undefined) return result
 
-    await this.#postpone(replacement)
+    await this.pending.postpone(replacement)
     return withNote(result, `${old} stays pinned for now, and is removed later: ${obstacle}`)
-  }
-
-  async #postpone(replacement: Replacement): Promise<void> {
-    await this.pending.store(replacement).finally(() => this.pending.takeOver(replacement))
   }
 
   /** Ends the old pin, or returns why it has to stay. Undefined also if there is nothing left to replace. */
@@ -155,7 +151,7 @@ export class PinReplacements {
     for (const replacement of earlier) {
       // C is known to contain A only if C contains B and B contains A.
       const isContained = replacement.isContained && ending.isContained
-      await this.#postpone({ ...replacement, successor, isOffloaded, isContained })
+      await this.pending.postpone({ ...replacement, successor, isOffloaded, isContained })
       await this.pending.remove(replacement)
     }
   }

@@ -1,6 +1,7 @@
 // Jobs that end pins, and may have to wait for copies, for members or for a name to change. They are stored, so that
 // they continue after a restart, and this worker tries each again with growing pauses. Losing one only leaves a pin in
 // place.
+import type { Abortable } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -19,7 +20,7 @@ interface RetriesDeps<Job> {
   rows: { encode(job: Job): Uint8Array; decode(bytes: Uint8Array): Job }
   /** A job replaces the one with the same key. */
   keyOf(job: Job): string
-  attempt(job: Job, signal: AbortSignal): Promise<Obstacle | undefined>
+  attempt(job: Job, signal: AbortSignal | undefined): Promise<Obstacle | undefined>
   statusOf(count: number): string
   clock: Clock
   log: Log
@@ -57,6 +58,22 @@ export class Retries<Job extends object> extends WakeableWorker {
 
     this.#set(job, { key, attempts: 1, dueMs: Number.POSITIVE_INFINITY })
     await table.write([{ put: key, value: rows.encode(job) }])
+  }
+
+  /** Stores a job for this worker. */
+  async postpone(job: Job): Promise<void> {
+    await this.store(job).finally(() => this.takeOver(job))
+  }
+
+  /** Attempts each job now, and offers the row of one that has to wait to `take`. Returns the jobs that are left. */
+  async finishOrOffer(take: (row: Uint8Array) => Promise<boolean>, { signal }: Abortable): Promise<Job[]> {
+    const { rows, attempt } = this.#deps
+
+    for (const job of this.jobs()) {
+      const obstacle = await attempt(job, signal).catch((error) => obstacleOf(error, signal))
+      if (obstacle === undefined || (await take(rows.encode(job)))) await this.remove(job)
+    }
+    return this.jobs()
   }
 
   takeOver(job: Job): void {

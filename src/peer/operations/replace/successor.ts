@@ -7,11 +7,9 @@ import { codeOf } from '../../../base/errors.ts'
 import { missingBlock } from '../../../base/failures.ts'
 import { isNearRoot } from '../../../content/files/read/dag.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
-import { targetOf } from '../../../content/records/name-targets.ts'
 import type { Member } from '../../../core/member.ts'
 import { may } from '../../../core/rights.ts'
-import { keyPointingAt } from '../../ipns/targets.ts'
-import { hasRecords } from '../../node/membership.ts'
+import { nameAt } from '../../node/named-content.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { operationTimes } from '../limits.ts'
 import { clusterPins, holdersPossible, type PinningDeps, pinStatus } from '../pins.ts'
@@ -125,20 +123,6 @@ export async function nameInTheWay(
   cid: CID,
   options: Abortable & { except?: string },
 ): Promise<Obstacle | undefined> {
-  const { components } = deps.needOnline()
-
-  let name = await ipnsNamePointingAt(deps, cid, options)
-  if (hasRecords(components)) name ??= await components.names.pointingAt(cid, options)
-
+  const name = await nameAt(deps.needOnline().components, cid, options)
   return name === undefined ? undefined : `the name '${name}' points to it`
-}
-
-async function ipnsNamePointingAt(deps: SuccessorDeps, cid: CID, { signal }: Abortable): Promise<string | undefined> {
-  const { components } = deps.needOnline()
-  const { members, ipns } = components
-  if (targetOf(ipns.ownValue ?? '')?.equals(cid.toV1())) return `/ipns/${members.self}`
-
-  // In a cluster, the publication that a key's value needs has a pin request of its own.
-  const key = components.isAlone ? await keyPointingAt(components, cid, { signal }) : undefined
-  return key?.name
 }
