@@ -226,8 +226,9 @@ function writeOut(data: string | Uint8Array): Promise<void> {
   })
 }
 
-// All control characters except tab and newline, including C1 controls and bidirectional overrides.
-const controlCharacters = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g
+// All control characters except tab and newline, including C1 controls and bidirectional overrides, and the
+// unpaired surrogates that stand for bytes that are not UTF-8.
+const controlCharacters = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069\p{Cs}]/gu
 
 /** Escapes newlines, so that a name that contains one cannot look like a second result. */
 export function oneLine(text: string): string {

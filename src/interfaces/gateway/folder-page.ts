@@ -1,6 +1,7 @@
 // The HTML listing of a directory, with names, sizes and icons. It is streamed while the directory is read, so memory
 // is bounded; smaller directories are sorted first. The page has no scripts, and all names are escaped.
 
+import { percentEncoded } from '../../base/name-bytes.ts'
 import { formatSize } from '../../core/units.ts'
 import { typeByName } from '../http/media-type.ts'
 import { gatewayLimits } from './limits.ts'
@@ -88,7 +89,7 @@ const pieceCharacters = 16_384
 
 function lineOf(entry: PageEntry, base: string, contentLink: FolderPage['contentLink']): string {
   const { name, cid, isFolder, sizeBytes } = entry
-  const href = escaped(`${base}/${encodeURIComponent(name.toWellFormed())}`)
+  const href = escaped(`${base}/${percentEncoded(name)}`)
   const kind = typeByName(name)?.split('/', 1)[0] ?? ''
   const icon = isFolder ? '📁' : (iconsByKind[kind] ?? '📄')
   const size = sizeBytes === undefined ? '' : formatSize(sizeBytes)

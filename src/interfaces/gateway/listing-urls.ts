@@ -1,12 +1,13 @@
 // Builds the URLs in a directory listing: to its ancestors, to its entries, and to each entry's own CID. They depend on
 // whether the request used a path, a subdomain or a DNSLink host. Pure.
 
+import { percentEncoded } from '../../base/name-bytes.ts'
 import type { FolderPage, PageEntry } from './folder-page.ts'
 import type { ContentRequest } from './request.ts'
 
 export function listingUrlsOf({ kind, names: requestedNames, origin }: ContentRequest): Omit<FolderPage, 'entries'> {
   const names = requestedNames.filter((name) => name !== '')
-  const encodedSegments = names.map((name) => `/${encodeURIComponent(name.toWellFormed())}`)
+  const encodedSegments = names.map((name) => `/${percentEncoded(name)}`)
   const pathBelowRoot = encodedSegments.slice(1).join('')
 
   // A DNSLink host serves only its own site, so it has no `/ipfs/` paths to link to.

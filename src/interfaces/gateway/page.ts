@@ -21,7 +21,10 @@ ${more}</style></head><body>`
 
 /** Escapes a name for HTML. Bidirectional control characters are made visible, because they can disguise a name. */
 export function escaped(text: string): string {
-  const visible = text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (control) => `\\u${control.charCodeAt(0).toString(16)}`)
+  const visible = text.replace(
+    /[\u202a-\u202e\u2066-\u2069\p{Cs}]/gu,
+    (control) => `\\u${control.charCodeAt(0).toString(16)}`,
+  )
   return escapedContent(visible)
 }
 

@@ -1,6 +1,7 @@
 // Parses a gateway request into a content path and a response format. The path is split first and each segment is then
 // decoded once, so an encoded slash can never act as a separator. Pure.
 // Format: https://specs.ipfs.tech/http-gateways/path-gateway/
+import { percentDecoded } from '../../base/name-bytes.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 
 export type Kind = 'ipfs' | 'ipns' | 'name'
@@ -84,7 +85,7 @@ function filenameIn(query: URLSearchParams): string | undefined {
 
 export function decodedOnce(text: string): string | undefined {
   try {
-    return decodeURIComponent(text)
+    return percentDecoded(text)
   } catch {
     return undefined
   }

@@ -1,6 +1,8 @@
 // Applies the `_redirects` file of a site that has its own origin when a path is missing. The result is a redirect, a
 // custom error page, or one fallback page for all paths.
+
 import { codeOf } from '../../base/errors.ts'
+import { percentDecoded } from '../../base/name-bytes.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { Ref } from '../../core/ref.ts'
@@ -26,7 +28,7 @@ export async function siteReply(
   if (!rule) return undefined
   if (rule.isMoved) return { status: rule.status, headers: { location: rule.to } }
 
-  const names = rule.to.split('/').map(decodeURIComponent)
+  const names = rule.to.split('/').map(percentDecoded)
   const file = { ...site, path: [...site.path, ...names.filter((name) => name !== '')] }
   if (rule.status === 200) return await fileAt(context, file)
 

@@ -41,10 +41,16 @@ export class ArchiveOutput {
   }
 }
 
-/** The segments of a path, with `.` and `..` resolved. Throws NAME_INVALID if the path leaves its root. */
+/** Throws NAME_INVALID for a name that is not UTF-8, which the archive libraries would change. */
+export function requireUtf8(name: string): string {
+  if (name.isWellFormed()) return name
+  throw new FilesError('NAME_INVALID', `${JSON.stringify(name)} is not UTF-8, and cannot be archived; export a CAR`)
+}
+
+/** The segments of a path, with `.` and `..` resolved. Throws NAME_INVALID if it leaves its root or is not UTF-8. */
 export function insideOf(path: string): string[] {
   const inside: string[] = []
-  for (const name of path.split('/')) {
+  for (const name of requireUtf8(path).split('/')) {
     if (name === '' || name === '.') continue
     if (name !== '..') {
       inside.push(name)

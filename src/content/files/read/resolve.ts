@@ -122,12 +122,16 @@ export async function linkNamed(
   options: Abortable = {},
 ): Promise<Link | undefined> {
   // Given a name, `unixfsOf` keeps only the links whose names begin with its bytes. Do not pass a name with U+FFFD: it
-  // may stand for a link name with invalid UTF-8, which matches only after decoding.
+  // may stand for bytes that are not UTF-8, which is how those arrive from a command line.
   const node = unixfsOf(block, name.includes('\ufffd') ? undefined : name)
   if (node.type === 'file' || node.type === 'symlink') return undefined
   if (node.type === 'shard') return await findInShards(reader, block, name, options)
 
-  return node.links.find((link) => link.name === name)
+  const exact = node.links.find((link) => link.name === name)
+  if (exact) return exact
+
+  const similar = node.links.filter((link) => link.name.toWellFormed() === name)
+  return similar.length === 1 ? similar[0] : undefined
 }
 
 /** Descends through the shards of a directory. At each level, the next bits of the name's hash select a slot. */

@@ -1,14 +1,15 @@
 // Streams a file or directory as a TAR archive. The DAG is untrusted: a name that would leave the archive's top
 // directory is an error, and a file's size comes from its own root block, not from the directory's link.
+
 import type { TarHeader } from 'modern-tar'
 import type { CID } from 'multiformats/cid'
-import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { Abortable } from '../../../base/abort.ts'
 import { handledElsewhere } from '../../../base/failures.ts'
+import { nameOfBytes } from '../../../base/name-bytes.ts'
 import type { Block } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { attributesOf, unixfsOf } from '../unixfs/unixfs.ts'
-import { ArchiveOutput, insideOf } from './archive.ts'
+import { ArchiveOutput, insideOf, requireUtf8 } from './archive.ts'
 import { listDirectory } from './list.ts'
 import { fileOf, readFile } from './read.ts'
 import type { Resolved } from './resolve.ts'
@@ -108,8 +109,10 @@ async function fileOrLinkEntry(
   const block = await reader.get(cid, options)
   const node = unixfsOf(block)
   const attributes = defaultMtimeMs === undefined ? {} : headerAttributesOf(block, defaultMtimeMs)
-  if (node.type === 'symlink')
-    return { name, ...attributes, type: 'symlink', size: 0, linkname: bytesToString(node.target) }
+  if (node.type === 'symlink') {
+    const linkname = requireUtf8(nameOfBytes(Buffer.from(node.target)))
+    return { name, ...attributes, type: 'symlink', size: 0, linkname }
+  }
 
   const { sizeBytes } = fileOf(block)
   return { name, ...attributes, type: 'file', size: sizeBytes, content: readFile(reader, cid, options) }

@@ -5,10 +5,12 @@
 import { encode } from '@ipld/dag-pb'
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../../base/bytes.ts'
+import { bytesOfName, nameOfBytes } from '../../../base/name-bytes.ts'
 import { cidFrom } from '../../../core/cid.ts'
 import { isUsualRawCid } from './raw-cid.ts'
 
 export interface Link {
+  /** Not well-formed if its bytes are not UTF-8; see name-bytes.ts. */
   name: string
   cid: CID
   /** The declared size of the linked DAG. It is unverified, so nothing may rely on it. */
@@ -50,7 +52,7 @@ export function encodePb(data: Uint8Array, links: Link[]): Uint8Array {
  */
 export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
   const cursor = new Cursor(bytes)
-  const namePrefix = Buffer.from(begins)
+  const namePrefix = bytesOfName(begins)
   const links: Link[] = []
 
   const data = readNode(cursor, (cidAt, cidEnd, nameAt, nameEnd, tsize) => {
@@ -77,8 +79,7 @@ export function hasExactNames(bytes: Uint8Array): boolean {
   const cursor = new Cursor(bytes)
   let isExact = true
   readNode(cursor, (_cidAt, _cidEnd, nameAt, nameEnd) => {
-    const name = cursor.text(nameAt, nameEnd)
-    if (name.includes('\ufffd')) isExact &&= Buffer.from(name).equals(cursor.piece(nameAt, nameEnd))
+    isExact &&= cursor.text(nameAt, nameEnd).isWellFormed()
   })
   return isExact
 }
@@ -202,6 +203,7 @@ class Cursor {
   }
 
   text(from: number, to: number): string {
-    return this.#bytes.toString('utf8', from, to)
+    const text = this.#bytes.toString('utf8', from, to)
+    return text.includes('\ufffd') ? nameOfBytes(this.#bytes.subarray(from, to)) : text
   }
 }

@@ -2,7 +2,9 @@
 // name's murmur3 hash select a slot, which holds one entry or another level. A link's name is the slot number in
 // hexadecimal, followed by the entry's name if it links to an entry.
 // All pure. Format: https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
+
 import { murmur364 } from '@multiformats/murmur3'
+import { bytesOfName } from '../../../base/name-bytes.ts'
 import type { Block } from '../../../core/block.ts'
 import { FilesError } from '../errors.ts'
 import { type Link, type PackedLink, unpacked } from './dag-pb.ts'
@@ -113,9 +115,9 @@ export function slotIn(name: string): number {
   return Number.parseInt(name.slice(0, slotDigits(8)), 16)
 }
 
-/** murmur3-x64-64 of the name's UTF-8 bytes. */
+/** murmur3-x64-64 of the name's bytes. */
 export function nameHash(name: string): Uint8Array {
-  return murmur364.encode(Buffer.from(name)) as Uint8Array
+  return murmur364.encode(bytesOfName(name)) as Uint8Array
 }
 
 /** The hexadecimal name of the slot that a hash selects at `depth`; undefined if the hash has too few bits for it. */

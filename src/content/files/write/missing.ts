@@ -8,6 +8,7 @@ const reasons = {
   unreadable: 'the sender could not read it',
   long: 'the name is too long for this disk',
   name: 'this disk does not allow the name',
+  encoding: 'the name is not UTF-8, so get the entry by its CID',
   twin: 'this disk treats the name as that of another entry',
   symlink: 'symbolic links cannot be made here',
   large: 'the file is too large for this disk',
@@ -80,7 +81,8 @@ export class IncompleteError extends FilesError {
     const moreCount = withheld + refused - named.length
     if (moreCount > 0) groups.push(`${moreCount} more are missing too`)
 
-    const isOnlyNames = withheld === 0 && listed.every(({ reason }) => ['long', 'name', 'twin'].includes(reason))
+    const isOnlyNames =
+      withheld === 0 && listed.every(({ reason }) => ['long', 'name', 'encoding', 'twin'].includes(reason))
     super(
       isOnlyNames ? 'NAME_INVALID' : 'GET_INCOMPLETE',
       `cannot write ${groups.join('; ')}; everything else was written`,

@@ -27,11 +27,14 @@ export class NameChecks {
 
   /** False for the usual name, which needs no question to the disk. */
   mayRefuse(name: string): boolean {
-    return Buffer.byteLength(name) > limits.nameBytesMax || windowsProblemOf(name) !== undefined
+    return !name.isWellFormed() || Buffer.byteLength(name) > limits.nameBytesMax || windowsProblemOf(name) !== undefined
   }
 
   /** Why the disk refuses this name in a directory, if it does. */
   async refusalOf(folder: string, name: string): Promise<MissingReason | undefined> {
+    // Node.js would write it with replacement characters.
+    if (!name.isWellFormed()) return 'encoding'
+
     const problem = windowsProblemOf(name)
     if (problem && platform.name === 'win32') return 'name'
 

@@ -1,7 +1,9 @@
 // Builds the reply for a path in a link: an HTML page, a file's bytes, a thumbnail, or a ZIP of a directory.
+
 import { hash } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../../base/errors.ts'
+import { percentEncoded } from '../../../base/name-bytes.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import type { Resolved } from '../../../content/files/read/resolve.ts'
 import { zipLayout, zipOf, zipSize } from '../../../content/files/read/zip.ts'
@@ -67,7 +69,7 @@ async function folderReply(context: ReplyContext): Promise<Reply> {
   if (view === 'download') return await archiveReply(context, name)
 
   const endsInSlash = /\/(\?|$)/.test(request.url)
-  if (!endsInSlash) return redirectTo(`./${encodeURIComponent(name)}/`)
+  if (!endsInSlash) return redirectTo(`./${percentEncoded(name)}/`)
 
   const options = { hidden: link.hidden, signal }
   const entries = (await listings.sorted(content, found.cid, options)) ?? entriesIn(content, found.cid, options)

@@ -1,6 +1,7 @@
 // The page of a directory that a link shows: pictures and videos as tiles, everything else as a list, and a button that
 // downloads a ZIP. A directory that is too large to be sorted is a list in the order in which it is read.
 
+import { percentEncoded } from '../../../base/name-bytes.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { typeByName } from '../../http/media-type.ts'
 import { escaped } from '../page.ts'
@@ -92,7 +93,7 @@ function* galleryOf(tiles: Entry[]): Generator<string> {
 }
 
 export function hrefOf(name: string, folder = ''): string {
-  return escaped(`${folder || './'}${encodeURIComponent(name.toWellFormed())}`)
+  return escaped(`${folder || './'}${percentEncoded(name)}`)
 }
 
 /** Formats a size in decimal units, such as `2.4 MB`, as phones and most systems do. */

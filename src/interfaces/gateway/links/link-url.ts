@@ -1,5 +1,6 @@
 // Parses the URLs of links, and builds redirects between them. A URL has the form `/link/SECRET/PATH?QUERY`, and
 // its path cannot lead out of the link.
+import { percentDecoded } from '../../../base/name-bytes.ts'
 import type { Reply } from '../reply.ts'
 import { common } from './replies.ts'
 
@@ -23,7 +24,7 @@ export function namesIn(path: string): string[] | undefined {
     const names = path
       .split('/')
       .filter((name) => name !== '')
-      .map(decodeURIComponent)
+      .map(percentDecoded)
     return names.some((name) => name.includes('/') || name === '.' || name === '..') ? undefined : names
   } catch {
     return undefined

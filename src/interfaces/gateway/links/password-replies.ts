@@ -1,4 +1,5 @@
 // The replies for a link that has a password: the password page, refusals, and the redirect after a login.
+import { percentEncoded } from '../../../base/name-bytes.ts'
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { PasswordResult } from '../../../peer/links/password-gate.ts'
 import { escaped } from '../page.ts'
@@ -61,7 +62,7 @@ function safeRedirectTarget(form: URLSearchParams): string {
   const returnPath = form.get('to') ?? ''
   const names = namesIn(returnPath) ?? []
   const slash = names.length > 0 && returnPath.endsWith('/') ? '/' : ''
-  return `./${names.map(encodeURIComponent).join('/')}${slash}`
+  return `./${names.map(percentEncoded).join('/')}${slash}`
 }
 
 /** The client's IP address. X-Forwarded-For is trusted only from a reverse proxy on this machine. */
