@@ -9,20 +9,18 @@ import type { Added, AddOptions, GetOptions, Got } from '../../api/content.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { keepFirstError, useFallback } from '../../base/failures.ts'
-import type { Random } from '../../base/random.ts'
+import { useFallback } from '../../base/failures.ts'
 import { addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
 import type { Tree } from '../../content/files/read/diff.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { profileNamed } from '../../content/files/unixfs/profiles.ts'
-import { type Cleared, clearEarlier, noteUnfinished, Obstacles } from '../../content/files/write/earlier.ts'
-import { FolderModes } from '../../content/files/write/folder-modes.ts'
-import { lastGetRow } from '../../content/files/write/folder-notes.ts'
+import type { Cleared } from '../../content/files/write/earlier.ts'
 import { linksBesidesPieces } from '../../content/files/write/leaf-groups.ts'
-import { PlacedFiles } from '../../content/files/write/placed.ts'
+import type { MirrorDeps } from '../../content/files/write/mirror.ts'
 import { updateDirectory } from '../../content/files/write/update.ts'
 import { type WriteOptions, type Written, writeTo } from '../../content/files/write/write.ts'
+import { writeDirectory } from '../../content/files/write/write-directory.ts'
 import type { WrittenPieces } from '../../content/files/write/written-pieces.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import type {
@@ -35,7 +33,6 @@ import type {
   FetchSession,
   Lease,
   Passing,
-  Table,
   Using,
 } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
@@ -250,13 +247,10 @@ function writeSource(
   return addEntries(deps, source.directory, common)
 }
 
-interface WriteContentDeps {
-  /** For each directory, the files that were written to it. */
-  table: Table
+interface WriteContentDeps extends MirrorDeps {
   /** Records where blocks are in the written files, since those blocks (*pieces*) bypass the store. */
   pieces: WrittenPieces | undefined
   clock: Clock
-  random: Random
 }
 
 interface WriteContentOptions extends GetOptions, Pick<WriteOptions, 'attributesAt' | 'limitAttributes'> {
@@ -304,37 +298,6 @@ export async function writeContent(
     sources: content.report().sources,
     // What was cleared is reported only if the caller has asked for the deletion.
     ...((options.delete || before) && foreign && { removed, foreign }),
-  }
-}
-
-/** Writes a whole directory and records its files. With `delete`, removes the obsolete ones of an earlier `get`. */
-async function writeDirectory(
-  { table, pieces, random }: WriteContentDeps,
-  { reader, root }: Tree,
-  path: string,
-  options: WriteContentOptions,
-): Promise<Written & Cleared> {
-  const { delete: remove = false, signal } = options
-  const lastGet = { root, since: undefined }
-  await table.write([lastGetRow(path, { ...lastGet, isDone: false })])
-
-  const placed = new PlacedFiles()
-  const deps = { reader, table, random, pieces }
-  await using modes = new FolderModes(table)
-  const obstacles = new Obstacles(deps, { placed, modes, signal })
-  const removeObstacle = remove ? (obstacle: string) => obstacles.remove(obstacle) : undefined
-
-  try {
-    const written = await writeTo(deps, root, path, { ...options, placed, modes, removeObstacle })
-
-    const directory = await reader.get(root, { signal })
-    const cleared = await clearEarlier(deps, directory, path, { placed, modes, remove, signal })
-    await table.write([lastGetRow(path, { ...lastGet, isDone: true })])
-
-    return { ...written, ...cleared, removed: cleared.removed + obstacles.removed }
-  } catch (error) {
-    await noteUnfinished(deps, placed).catch(keepFirstError)
-    throw error
   }
 }
 

@@ -55,7 +55,13 @@ class Site {
   }
 
   get(root: CID, { since, ...options }: { since?: CID; [option: string]: unknown } = {}) {
-    const deps = { table: this.table, pieces: undefined, clock: systemClock, random: seededRandom(1) }
+    const deps = {
+      table: this.table,
+      stored: this.blocks,
+      pieces: undefined,
+      clock: systemClock,
+      random: seededRandom(1),
+    }
     const before = since && { reader: this.blocks, root: since }
     return writeContent(this.blocks, { root, path: [] }, deps, { name: '', output: this.mirror, before, ...options })
   }

@@ -1,7 +1,7 @@
 // `get --delete` removes the files that the source no longer has, but nothing that the user has added, changed or
 // moved.
 import assert from 'node:assert/strict'
-import { appendFile, mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -9,6 +9,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { markAt } from '../../../src/content/files/system/disk.ts'
 import { type Cleared, clearEarlier } from '../../../src/content/files/write/earlier.ts'
+import { Mirror } from '../../../src/content/files/write/mirror.ts'
 import { PlacedFiles } from '../../../src/content/files/write/placed.ts'
 import { writeTo } from '../../../src/content/files/write/write.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
@@ -36,10 +37,11 @@ class Copy {
     await makeTree(from, { folder })
     const { cid } = await addPath({ writer: this.#blocks }, from, { profile: tinyV1, hidden: true })
     const placed = new PlacedFiles()
-    await writeTo({ reader: this.#blocks, random }, cid, this.path, { overwrite: true, placed })
+    const mirror = await Mirror.at({ table: this.table, stored: this.#blocks, random }, this.path)
+    await mirror.recordRun({ root: cid, since: undefined, isDone: false })
+    await writeTo({ reader: this.#blocks, random }, cid, this.path, { overwrite: true, placed, mirror })
     await meanwhile()
-    const deps = { reader: this.#blocks, table: this.table, random }
-    return await clearEarlier(deps, await this.#blocks.get(cid), this.path, { placed, remove })
+    return await clearEarlier({ reader: this.#blocks, mirror }, await this.#blocks.get(cid), { placed, remove })
   }
 
   async has(...names: string[]): Promise<boolean[]> {
@@ -152,8 +154,17 @@ test('the records of deleted directories are dropped', async (context) => {
   const copy = new Copy(home)
   const folders = Array.from({ length: 20 }, (_, index): [string, Tree] => [`${index}`, { folder: { a: file('a') } }])
   await copy.get(Object.fromEntries(folders))
-  assert.equal(copy.table.size, 21)
-  await rename(copy.path, join(home, 'elsewhere'))
+  assert.ok(copy.table.size > 20)
+  for (const [name] of folders) await rm(join(copy.path, name), { recursive: true })
   for (let round = 0; round < 40; round++) await copy.get({})
   assert.ok(copy.table.size < 10, `${copy.table.size} are noted`)
+})
+
+test('the records of deleted mirrors do not pile up', async (context) => {
+  const copy = new Copy(await temporaryFolder(context))
+  for (let round = 0; round < 250; round++) {
+    await copy.get({})
+    await rm(copy.path, { recursive: true })
+  }
+  assert.ok(copy.table.size < 500, `${copy.table.size} are noted`)
 })

@@ -10,7 +10,6 @@ import { codecs, matches } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
-import type { TreeEntry } from '../read/diff.ts'
 import { leavesOf } from '../read/read.ts'
 import type { Stats } from '../system/disk.ts'
 import { closeFile, describe, makeLink, openToRead, readAt, readLink, remove } from '../system/disk.ts'
@@ -47,19 +46,15 @@ export async function hasContent(
   }
 }
 
-/** Like `hasContent`, for an entry of any type. The contents of a directory are not compared. */
-export async function hasEntry(
-  reader: BlockReader,
-  { cid, path, type, sizeBytes = 0 }: TreeEntry & { path: string },
-  stats: Stats | undefined,
-  options: Abortable,
-): Promise<boolean> {
-  if (type === 'file') return await hasContent(reader, { cid, path, sizeBytes }, stats, options)
-  if (type === 'directory') return stats?.isDirectory() === true
-  if (!stats?.isSymbolicLink()) return false
+/** True if the path is exactly this file or symbolic link. It ignores the size in a link, which is optional. */
+export async function isOnDisk(reader: BlockReader, cid: CID, path: string, options: Abortable): Promise<boolean> {
+  const stats = await describe(path)
+  if (!stats) return false
+  if (cid.code === codecs.raw) return await hasContent(reader, { cid, path, sizeBytes: stats.size }, stats, options)
 
   const node = unixfsOf(await reader.get(cid, options))
-  return node.type === 'symlink' && Buffer.compare(await readLink(path), node.target) === 0
+  if (node.type === 'symlink') return stats.isSymbolicLink() && Buffer.compare(await readLink(path), node.target) === 0
+  return node.type === 'file' && (await hasContent(reader, { cid, path, sizeBytes: node.sizeBytes }, stats, options))
 }
 
 /** Throws TARGET_EXISTS or SPECIAL_FILE unless a file may take the place of what is there. */

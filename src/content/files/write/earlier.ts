@@ -1,27 +1,22 @@
-// Removes files that an earlier `get` wrote to a directory and that the content no longer has, for `get --delete`. A
-// fingerprint of every written file is recorded, and only files that still match theirs are deleted. Files that the
-// user has added, changed or renamed are kept and reported. folder-notes.ts has the records, and their terms.
-import { basename, dirname } from 'node:path'
+// Removes files that an earlier `get` wrote to a directory and that the content no longer has, for `get --delete`, and
+// brings the directory's records up to date. Files that are the user's (ownership.ts) are kept and reported.
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { keepFirstError } from '../../../base/failures.ts'
-import { Lru } from '../../../base/lru.ts'
-import type { Random } from '../../../base/random.ts'
 import type { Block } from '../../../core/block.ts'
-import type { BlockReader, Table, TableOperation } from '../../../core/ports.ts'
+import type { BlockReader, TableOperation } from '../../../core/ports.ts'
 import { fileIoLimits } from '../limits.ts'
 import { linksIn } from '../read/list.ts'
 import { describe, type Mark, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
 import type { FolderModes } from './folder-modes.ts'
-import { directoryOfRow, hasNote, type MarkedFile, type MarksByName, marksIn, noteRows } from './folder-notes.ts'
+import type { ClaimsByName } from './folder-notes.ts'
+import type { Mirror } from './mirror.ts'
 import { foldedName, joinNormalized } from './names.ts'
 import type { PlacedFiles } from './placed.ts'
-import { isTemporary } from './temporary.ts'
+import { isTemporary, removeLeftovers } from './temporary.ts'
 
 export interface EarlierDeps {
   reader: BlockReader
-  /** For each directory, the files that were written to it. */
-  table: Table
-  random: Random
+  mirror: Mirror
 }
 
 export interface EarlierOptions extends Abortable {
@@ -29,8 +24,10 @@ export interface EarlierOptions extends Abortable {
   placed: PlacedFiles
   /** Opens the read-only directories of earlier gets. The caller restores their modes. */
   modes?: FolderModes
-  /** Remove the files that the content no longer has. If false, only the stored fingerprints are updated. */
+  /** Remove the files that the content no longer has. If false, only the records are updated. */
   remove: boolean
+  /** The paths of the content that could not be written. */
+  skipped?: ReadonlySet<string>
 }
 
 export interface Cleared {
@@ -41,74 +38,28 @@ export interface Cleared {
 }
 
 /**
- * Call after `get` has written a whole directory. Records a fingerprint of each file. With `options.remove`, also
- * deletes the unmodified files that an earlier `get` wrote and that are not part of `root`.
+ * Call after `get` has written the whole directory `root`. Records each file. With `options.remove`, also deletes the
+ * files of potluck's that are not part of `root`.
  */
-export async function clearEarlier(
-  deps: EarlierDeps,
-  root: Block,
-  path: string,
-  options: EarlierOptions,
-): Promise<Cleared> {
+export async function clearEarlier(deps: EarlierDeps, root: Block, options: EarlierOptions): Promise<Cleared> {
   const run = new Clearing(deps, options)
-  await run.folder(path, root)
+  await run.folder(deps.mirror.top, root)
   await run.end()
   const { removed, foreign } = run
   return { removed, foreign }
 }
 
-/** Call after `get` has failed. Records the files that it has written, and reads no block, as one may be missing. */
-export async function noteUnfinished(deps: EarlierDeps, placed: PlacedFiles): Promise<void> {
-  const run = new Clearing(deps, { placed, remove: false })
-  // A directory that cannot be read must not keep the others from being recorded.
-  for (const folder of placed.folders) await run.noteWritten(folder).catch(keepFirstError)
+/** Removes one entry as far as it is potluck's. Whatever is the user's stays, and with it the directory around it. */
+export async function clearEntry(
+  deps: EarlierDeps,
+  path: string,
+  options: Omit<EarlierOptions, 'remove'>,
+): Promise<Cleared> {
+  const run = new Clearing(deps, { ...options, remove: true })
+  await run.removeIfOwn(path)
   await run.save()
-}
-
-/** How many directories' marks `Obstacles` keeps decoded. Few directories are written at one time. */
-const notesCachedMax = 16
-
-/** Removes what an earlier `get` wrote at a path that now has another type, such as a file that became a directory. */
-export class Obstacles {
-  /** Files and links that were removed. */
-  removed = 0
-  readonly #deps: EarlierDeps
-  readonly #options: EarlierOptions
-  readonly #marksByDirectory = new Lru<string, MarksByName>(notesCachedMax)
-
-  constructor(deps: EarlierDeps, options: Omit<EarlierOptions, 'remove'>) {
-    this.#deps = deps
-    this.#options = { ...options, remove: true }
-  }
-
-  /** Whatever the user has added or changed stays, and with it the directory that contains it. */
-  async remove(path: string): Promise<void> {
-    const current = markAt(path)
-    if (!current) return
-
-    const isOurs = current.isFolder ? hasNote(this.#deps.table, path) : this.#earlierMarkOf(path) === current.mark
-    if (!isOurs) return
-
-    const run = new Clearing(this.#deps, this.#options)
-    await run.remove(path, current)
-    await run.save()
-    this.removed += run.removed
-  }
-
-  #earlierMarkOf(path: string): string | undefined {
-    const directory = dirname(path)
-    const marks = this.#marksByDirectory.get(directory) ?? marksIn(this.#deps.table, directory)
-    this.#marksByDirectory.set(directory, marks)
-    return marks.get(basename(path))
-  }
-}
-
-/** The entries that the content has in one directory. */
-interface ContentEntries {
-  /** All their names, as `foldedName` returns them. */
-  contentNames: Set<string>
-  /** The files that this `get` or an earlier one wrote, and that are unchanged. */
-  ownFiles: MarkedFile[]
+  const { removed, foreign } = run
+  return { removed, foreign }
 }
 
 /** `markAt` is synchronous, so an asynchronous call after this many yields to the event loop. */
@@ -129,128 +80,98 @@ class Clearing {
   }
 
   /**
-   * Updates the fingerprints of a directory tree, and removes its obsolete files if that was requested. `directory` is
+   * Updates the records of a directory tree, and removes its obsolete files if that was requested. `directory` is
    * undefined if the content no longer has this directory. Returns true if the directory itself was removed.
    */
   async folder(path: string, directory: Block | undefined): Promise<boolean> {
-    const { table } = this.#deps
-    const earlierMarks = marksIn(table, path)
-    await this.#options.modes?.lift(path)
+    const { reader, mirror } = this.#deps
+    const { signal, modes, skipped } = this.#options
+    await modes?.lift(path)
+    if (!directory) await removeLeftovers(path)
 
-    const { contentNames, ownFiles } = await this.#handleContentEntries(path, directory, earlierMarks)
+    const earlier = mirror.claimsIn(path)
+    const claims: ClaimsByName = new Map()
+    const contentNames = new Set<string>()
+    const subdirectories: { path: string; cid: CID }[] = []
 
-    const needsListing = this.#options.remove || earlierMarks.size > 0
-    const remaining = needsListing ? await this.#handleExtraEntries(path, { earlierMarks, contentNames }) : []
+    for await (const { name, cid } of directory ? linksIn(reader, directory, { signal }) : []) {
+      // Earlier releases wrote a name that is not UTF-8 with replacement characters.
+      contentNames.add(name.toWellFormed())
+      const entryPath = joinNormalized(path, name)
+      const current = skipped?.has(entryPath) ? undefined : await this.#markOf(entryPath)
+
+      if (current?.isFolder) subdirectories.push({ path: entryPath, cid })
+      else if (current) {
+        const earlierClaims = await mirror.completed(entryPath, earlier.get(name) ?? [], { signal })
+        claims.set(name, this.#options.placed.claimsAfterRun(current, cid, earlierClaims))
+      }
+    }
+
     // Obsolete files that were not removed stay in the note, so that a later `get --delete` can still remove them.
-    const obsoleteFiles = remaining.filter(({ name, mark }) => earlierMarks.get(name) === mark)
+    const needsListing = this.#options.remove || earlier.keys().some((name) => !claims.has(name))
+    for (const name of needsListing ? await this.#clearExtraEntries(path, contentNames) : []) {
+      if (!claims.has(name)) claims.set(name, earlier.get(name) ?? [])
+    }
 
-    const isObsolete = !directory && remaining.length === 0 && hasNote(table, path)
-    const isGone = isObsolete && (await removeFolder(path))
+    for (const { path, cid } of subdirectories) await this.folder(path, await reader.get(cid, { signal }))
 
-    await this.#queueRows(noteRows(table, path, isGone ? undefined : [...ownFiles, ...obsoleteFiles]))
+    const isGone = !directory && (await removeFolder(path))
+    await this.#queueRows(mirror.noteRows(path, isGone ? undefined : claims))
     return isGone
   }
 
-  /** Updates the fingerprints of one directory from the disk alone. */
-  async noteWritten({ path, fresh }: { path: string; fresh: boolean }): Promise<void> {
-    const { table } = this.#deps
-    const earlierMarks = marksIn(table, path)
+  /** If removal was requested, removes the entries that are not in the content. Returns the remaining names. */
+  async #clearExtraEntries(path: string, contentNames: ReadonlySet<string>): Promise<string[]> {
+    const remaining: string[] = []
+    const { entries, misnamed } = await readFolder(path)
+    if (this.#options.remove) for (const name of misnamed) this.#reportForeign(joinNormalized(path, name))
 
-    const ownFiles: MarkedFile[] = []
-    for (const { name } of (await readFolder(path)).entries) {
-      const current = await this.#markOf(joinNormalized(path, name))
-      if (current && this.#options.placed.isOwn(current, earlierMarks.get(name)))
-        ownFiles.push({ name, mark: current.mark })
-    }
-
-    if (fresh || ownFiles.length > 0) await this.#queueRows(noteRows(table, path, ownFiles))
-  }
-
-  /** Reads the marks of the files that the content has in a directory, and descends into its subdirectories. */
-  async #handleContentEntries(
-    path: string,
-    directory: Block | undefined,
-    earlierMarks: MarksByName,
-  ): Promise<ContentEntries> {
-    const { reader } = this.#deps
-    const { signal, placed } = this.#options
-    const entries: ContentEntries = { contentNames: new Set(), ownFiles: [] }
-    if (!directory) return entries
-
-    for await (const { name, cid } of linksIn(reader, directory, { signal })) {
-      entries.contentNames.add(foldedName(name))
-      const entryPath = joinNormalized(path, name)
-      const current = await this.#markOf(entryPath)
-      if (!current) continue
-
-      if (current.isFolder) {
-        await this.folder(entryPath, await reader.get(cid, { signal }))
-      } else if (placed.isOwn(current, earlierMarks.get(name))) {
-        entries.ownFiles.push({ name, mark: current.mark })
-      }
-    }
-
-    return entries
-  }
-
-  /**
-   * Handles the entries of a directory that are not in the content. If removal was requested, removes the ones that an
-   * earlier `get` wrote and that are unchanged. Returns the entries that remain.
-   */
-  async #handleExtraEntries(
-    path: string,
-    { earlierMarks, contentNames }: { earlierMarks: MarksByName; contentNames: ReadonlySet<string> },
-  ): Promise<MarkedFile[]> {
-    const remaining: MarkedFile[] = []
-    const { entries } = await readFolder(path)
+    // A disk may list an entry of the content in another case or Unicode form.
+    const unlisted = contentNames.difference(new Set(entries.map(({ name }) => name)))
+    const respelled = new Set(unlisted.values().map(foldedName))
 
     for (const { name } of entries) {
-      if (contentNames.has(foldedName(name)) || isTemporary(name)) continue
-      const entryPath = joinNormalized(path, name)
-      const current = await this.#markOf(entryPath)
-      if (!current) continue
-
-      const isOurs = current.isFolder ? hasNote(this.#deps.table, entryPath) : earlierMarks.get(name) === current.mark
-      if (this.#options.remove) {
-        if (!isOurs) this.#reportForeign(entryPath)
-        const isRemoved = isOurs && (await this.remove(entryPath, current))
-        if (isRemoved) continue
-      }
-      remaining.push({ name, mark: current.mark })
+      const isExtra = !contentNames.has(name) && !respelled.has(foldedName(name)) && !isTemporary(name)
+      const isRemoved = isExtra && this.#options.remove && (await this.removeIfOwn(joinNormalized(path, name)))
+      if (!isRemoved) remaining.push(name)
     }
 
     return remaining
   }
 
-  #reportForeign(path: string): void {
-    if (this.foreign.length < fileIoLimits.foreignFilesReportedMax) this.foreign.push(path)
-  }
+  /** Returns true if the path is free afterwards. */
+  async removeIfOwn(path: string): Promise<boolean> {
+    const { mirror } = this.#deps
+    const { signal } = this.#options
+    const current = await this.#markOf(path)
+    if (!current) return true
+    if (current.isFolder && (await mirror.hasWrittenTo(path, { signal }))) return await this.folder(path, undefined)
 
-  /** Returns false for a directory that could not be emptied. */
-  async remove(path: string, { isFolder }: Mark): Promise<boolean> {
-    if (isFolder) return await this.folder(path, undefined)
+    if ((await mirror.ownMarkAt(path, { signal })) === undefined) {
+      this.#reportForeign(path)
+      return false
+    }
 
     await remove(path)
     this.removed++
     return true
   }
 
-  /** Saves the pending table rows. Also checks a random sample of rows, and deletes those whose directory is gone. */
+  #reportForeign(path: string): void {
+    if (this.foreign.length < fileIoLimits.foreignFilesReportedMax) this.foreign.push(path)
+  }
+
+  /** Saves the pending table rows, and deletes some whose directory is gone. */
   async end(): Promise<void> {
-    const { table, random } = this.#deps
-    const from = Buffer.from(random.bytes(8)).toString('hex')
     // The sample grows with the work of this run, so that the cleanup keeps up with it.
     const sampleSize = 2 * this.#folderCount + 10
-    for (const [key, value] of table.range({ from, limit: sampleSize })) {
-      const stats = await describe(directoryOfRow(value))
-      if (!stats?.isDirectory()) this.#unsavedRows.push({ delete: key })
-    }
+    for (const row of await this.#deps.mirror.obsoleteRows(sampleSize)) this.#unsavedRows.push(row)
 
     await this.save()
   }
 
   async save(): Promise<void> {
-    if (this.#unsavedRows.length > 0) await this.#deps.table.write(this.#unsavedRows.splice(0))
+    if (this.#unsavedRows.length > 0) await this.#deps.mirror.write(this.#unsavedRows.splice(0))
   }
 
   async #queueRows(operations: TableOperation[]): Promise<void> {

@@ -2,30 +2,29 @@
 // that anybody else has set stays in force.
 import { stat } from 'node:fs/promises'
 import { useFallback } from '../../../base/failures.ts'
-import type { Table } from '../../../core/ports.ts'
 import { setAttributes } from '../system/disk.ts'
-import { modeMarkOf, modeRow } from './folder-notes.ts'
+import type { Mirror } from './mirror.ts'
 
 const ownerAccess = 0o700
 
 export class FolderModes implements AsyncDisposable {
-  readonly #table: Table
+  readonly #mirror: Mirror
   /** Each with its mode from before, and its mark while lifted. */
   readonly #lifted: { path: string; mode: number; mark: string | undefined }[] = []
 
-  constructor(table: Table) {
-    this.#table = table
+  constructor(mirror: Mirror) {
+    this.#mirror = mirror
   }
 
   /** Call after setting a directory's mode. */
   async record(path: string, mode: number): Promise<void> {
     const mark = (mode & ownerAccess) === ownerAccess ? undefined : (await stateOf(path))?.mark
-    if (mark !== modeMarkOf(this.#table, path)) await this.#table.write([modeRow(path, mark)])
+    if (mark !== this.#mirror.modeMarkOf(path)) await this.#mirror.recordMode(path, mark)
   }
 
   /** Call for a directory before its contents. */
   async lift(path: string): Promise<void> {
-    const recorded = modeMarkOf(this.#table, path)
+    const recorded = this.#mirror.modeMarkOf(path)
     const state = recorded === undefined ? undefined : await stateOf(path)
     if (!state || state.mark !== recorded) return
 

@@ -4,15 +4,15 @@ import { stat } from 'node:fs/promises'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { platform } from '../../../base/platform.ts'
-import type { Table } from '../../../core/ports.ts'
 import { diskError, FilesError } from '../errors.ts'
 import { diffTrees, isSameContent, type Tree } from '../read/diff.ts'
 import { contentOf, linksIn } from '../read/list.ts'
-import { describe } from '../system/disk.ts'
+import { describe, readFolder } from '../system/disk.ts'
 import { unixfsOf } from '../unixfs/unixfs.ts'
-import { hasEntry } from './already-there.ts'
-import { lastGetOf } from './folder-notes.ts'
+import { isOnDisk } from './already-there.ts'
+import type { Mirror } from './mirror.ts'
 import { joinNormalized, requireEntryName } from './names.ts'
+import { isTemporary } from './temporary.ts'
 
 export interface Versions {
   before: Tree
@@ -26,9 +26,8 @@ const remedy = `get all of the content, without ${option('since')}`
 
 /** `isResumed`: this very update was interrupted. Throws NOT_DIRECTORY, NOT_FOUND_PATH and TARGET_EXISTS. */
 export async function requireOldVersion(
-  table: Table,
+  { top: path, last }: Mirror,
   { before, after }: Versions,
-  path: string,
   options: Abortable,
 ): Promise<{ isResumed: boolean }> {
   for (const { reader, root } of [before, after]) {
@@ -38,7 +37,6 @@ export async function requireOldVersion(
   }
   await requireDirectory(path)
 
-  const last = lastGetOf(table, path)
   const hadSameTarget = last !== undefined && isSameContent(last.root, after.root)
   const isResumed = hadSameTarget && !last.isDone && last.since !== undefined && isSameContent(last.since, before.root)
   if (isResumed) return { isResumed }
@@ -50,7 +48,7 @@ export async function requireOldVersion(
   }
 
   // The record is outdated if another program has brought the directory to the old version.
-  if (await hasAll(before, path, options)) return { isResumed }
+  if (await isExactly(before, path, options)) return { isResumed }
   const found = last.isDone ? `it was last brought to ${last.root}` : `the get of ${last.root} has not finished there`
   throw new FilesError('TARGET_EXISTS', `'${path}' does not have ${before.root}: ${found}; ${remedy}`)
 }
@@ -71,20 +69,36 @@ async function resembles({ reader, root }: Tree, path: string, options: Abortabl
   let present = 0
   for await (const { name } of linksIn(reader, await reader.get(root, options), options)) {
     requireEntryName(name, platform.name)
+    if (!name.isWellFormed()) continue
     if (await describe(joinNormalized(path, name))) present++
     if (++sampled === sampleSize) break
   }
   return 2 * present >= sampled
 }
 
-/** Reads the whole directory. */
-async function hasAll(tree: Tree, top: string, options: Abortable): Promise<boolean> {
+/** Reads the whole directory. Further entries could be those of another version, and an update would not see them. */
+async function isExactly(tree: Tree, top: string, options: Abortable): Promise<boolean> {
+  let expectedCount = 0
+  let foundCount = await countEntries(top)
+
   for await (const { names, after } of diffTrees(undefined, tree, options)) {
     if (names.length === 0) continue
 
     requireEntryName(names.at(-1)!, platform.name)
     const path = names.reduce(joinNormalized, top)
-    if (!(await hasEntry(tree.reader, { ...after!, path }, await describe(path), options))) return false
+    const isDirectory = after!.type === 'directory'
+    const isThere = isDirectory
+      ? (await describe(path))?.isDirectory()
+      : await isOnDisk(tree.reader, after!.cid, path, options)
+    if (!isThere) return false
+
+    expectedCount++
+    if (isDirectory) foundCount += await countEntries(path)
   }
-  return true
+  return foundCount === expectedCount
+}
+
+async function countEntries(directory: string): Promise<number> {
+  const { entries, misnamed } = await readFolder(directory)
+  return entries.filter(({ name }) => !isTemporary(name)).length + misnamed.length
 }

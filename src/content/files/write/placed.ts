@@ -1,6 +1,8 @@
 // Remembers the inode and change time of each file that one run has written. Any modification updates the change time,
 // so a file that the user has since edited or replaced is not mistaken for the written one.
+import type { CID } from 'multiformats/cid'
 import type { FileId } from '../system/file-id.ts'
+import type { Claim } from './ownership.ts'
 
 /** A file's inode number and change time. */
 export interface Place {
@@ -9,8 +11,6 @@ export interface Place {
 }
 
 export class PlacedFiles {
-  /** The directories that this run has entered, each before its contents. `fresh`: it has also created it. */
-  readonly folders: { path: string; fresh: boolean }[] = []
   /** Only two numbers per file, since there may be millions. */
   readonly #changedMs = new Map<FileId, number>()
   /** For each file that this run has only given a mode or a time: its mark before that, by its mark afterwards. */
@@ -28,9 +28,16 @@ export class PlacedFiles {
     this.#marksBefore.set(markAfter, markBefore)
   }
 
-  /** True if this run has written the file, or if nothing but this run has changed it since it had `earlierMark`. */
-  isOwn(current: Place & { mark: string }, earlierMark: string | undefined): boolean {
-    const markBefore = this.#marksBefore.get(current.mark) ?? current.mark
-    return markBefore === earlierMark || this.has(current)
+  /** What to record about a file for which this run's content has `cid`. A file that was there first gets no claim. */
+  claimsAfterRun(current: Place & { mark: string }, cid: CID, earlier: Claim[]): Claim[] {
+    const { mark } = current
+    if (this.has(current)) return [{ cid, mark }]
+
+    const markBefore = this.#marksBefore.get(mark) ?? mark
+    const unchanged = earlier.find((claim) => claim.mark === markBefore)
+    if (unchanged) return [{ cid: unchanged.cid ?? cid, mark }]
+
+    const wasWritten = earlier.some((claim) => cid.equals(claim.cid))
+    return wasWritten ? [{ cid }] : earlier
   }
 }

@@ -22,6 +22,8 @@ export interface SmallFilesDeps {
   random: Random
   /** Whether existing files may be replaced. */
   replaces: boolean
+  /** Awaited before a batch is written. */
+  beforeBatch?: () => Promise<void> | undefined
 }
 
 /** The smallest batch that is worth sending to the worker thread (system/file-thread.ts). */
@@ -87,6 +89,8 @@ export class SmallFiles {
 }
 
 async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> {
+  await deps.beforeBatch?.()
+
   // A file that fails in the batch, as with too many open files, is retried individually, which reports the error.
   const unplaced = files.length < batchFilesMin ? files : await placeTogether(deps, files)
   await placeIndividually(deps, unplaced)

@@ -1,47 +1,51 @@
 // `get --since`: brings a directory that has an old version to a new one. Only the paths that differ between the two
-// are examined, and all others are trusted. A file is deleted or replaced only if it still equals the old version;
-// any other is the user's, and is kept. If it is in the way of the new version, the update fails after it has written
-// all else. Each path is judged by what is on the disk now, so an unfinished update can be repeated.
+// are examined, and all others are trusted. A file is deleted or replaced only if it is potluck's (ownership.ts); any
+// other is kept. If it is in the way of the new version, the update fails after it has written all else. Each path is
+// judged by what is on the disk now, so an unfinished update can be repeated.
 // Symbolic links are never followed: a path is examined only below real directories.
+
+import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { keepFirstError } from '../../../base/failures.ts'
+import { bytesOfName } from '../../../base/name-bytes.ts'
 import { platform } from '../../../base/platform.ts'
 import { limits } from '../../../core/limits.ts'
-import type { Table, TableOperation } from '../../../core/ports.ts'
+import type { TableOperation } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
-import { diffTrees, type Tree, type TreeChange, type TreeEntry } from '../read/diff.ts'
+import { diffTrees, type Tree, type TreeChange } from '../read/diff.ts'
 import { linksIn } from '../read/list.ts'
 import { describe, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
-import { hasEntry } from './already-there.ts'
-import type { Cleared } from './earlier.ts'
+import { isOnDisk } from './already-there.ts'
+import { type Cleared, clearEntry } from './earlier.ts'
 import { FolderModes } from './folder-modes.ts'
-import { fileRow, hasNote, lastGetRow, noteRows } from './folder-notes.ts'
+import type { ClaimsByName } from './folder-notes.ts'
+import { Mirror, type MirrorDeps } from './mirror.ts'
 import { NameChecks } from './name-checks.ts'
 import { foldedName, joinNormalized, requireEntryName } from './names.ts'
 import { requireOldVersion, type Versions } from './old-version.ts'
 import { PlacedFiles } from './placed.ts'
 import { type Selection, type WriteDeps, type WriteOptions, type Written, writeTo } from './write.ts'
 
-export interface UpdateDeps extends Omit<WriteDeps, 'reader'> {
-  /** See folder-notes.ts. */
-  table: Table
-}
-
 /** How many blocked paths an error names. */
 const blockedNamedMax = 20
 
-/** What is on the disk at a changed path. `old` and `new` are files or links that equal that version. */
-type Found = 'nothing' | 'directory' | 'old' | 'new' | 'other'
+/**
+ * What is on the disk at a changed path. `own` is a file or link of potluck's. `new` is another that equals the new
+ * version, which matters only without `overwrite`.
+ */
+type Found = 'nothing' | 'directory' | 'own' | 'new' | 'other'
 
 interface Step extends TreeChange {
   path: string
   found: Found
   /** The fingerprint from before the file was compared. */
   mark: string | undefined
+  isLink: boolean
 }
 
 /**
@@ -49,51 +53,50 @@ interface Step extends TreeChange {
  * version has another file. Throws as `requireOldVersion`, `diffTrees` and `writeTo` do.
  */
 export async function updateDirectory(
-  deps: UpdateDeps,
+  deps: MirrorDeps & Omit<WriteDeps, 'reader'>,
   versions: Versions,
   path: string,
   options: WriteOptions,
 ): Promise<Written & Cleared> {
-  const { table } = deps
   const { after, before } = versions
   const { signal } = options
 
-  const { isResumed } = await requireOldVersion(table, versions, path, { signal })
-  await using modes = new FolderModes(table)
-  const steps = await examine(versions, path, { modes, signal })
+  const mirror = await Mirror.at(deps, path)
+  const { isResumed } = await requireOldVersion(mirror, versions, { signal })
+  await using modes = new FolderModes(mirror)
+  const steps = await examine(versions, mirror, { ...options, modes })
   await requireDistinctNames(after, steps, { top: path, checks: new NameChecks(deps.random), signal })
   await keepMovedContent(after, steps, { signal })
 
   const lastGet = { root: after.root, since: before.root }
-  await table.write([lastGetRow(path, { ...lastGet, isDone: false })])
+  await mirror.recordRun({ ...lastGet, isDone: false })
 
-  const update = new Update(steps, options)
   const placed = new PlacedFiles()
-  const finished: TableOperation[] = []
-  try {
-    await update.deleteOld()
-    const only = { ...update.selection(path), removesLeftovers: isResumed }
-    const written = await writeTo({ ...deps, reader: after.reader }, after.root, path, {
-      ...options,
-      only,
-      placed,
-      modes,
-    })
-    update.requireNoneBlocked()
+  const clear = (entry: string) => clearEntry({ reader: after.reader, mirror }, entry, { placed, modes, signal })
+  const update = new Update(steps, options, clear)
+  await update.deleteOld()
 
-    finished.push(lastGetRow(path, { ...lastGet, isDone: true }))
-    return { ...written, removed: update.removed, foreign: update.foreign }
-  } finally {
-    await table.write([...update.markRows(table, { placed, isResumed }), ...finished])
-  }
+  const only = { ...update.selection(path), removesLeftovers: isResumed }
+  const writing = { ...options, only, mirror, placed, modes }
+  const written = await writeTo({ ...deps, reader: after.reader }, after.root, path, writing).catch(async (error) => {
+    await mirror.saveIntents().catch(keepFirstError)
+    throw error
+  })
+
+  await mirror.write(update.settledRows(mirror, placed))
+  update.requireNoneBlocked()
+
+  await mirror.recordRun({ ...lastGet, isDone: true }, options)
+  return { ...written, removed: update.removed, foreign: update.foreign }
 }
 
 /** Compares each changed path with the disk, and lifts read-only modes on the way. A directory comes before its contents. */
 async function examine(
   versions: Versions,
-  top: string,
-  { modes, signal }: Abortable & { modes: FolderModes },
+  mirror: Mirror,
+  { modes, overwrite, signal }: WriteOptions & { modes: FolderModes },
 ): Promise<Step[]> {
+  const { top } = mirror
   const steps: Step[] = []
   const realDirectories = new Set([top])
   await modes.lift(top)
@@ -107,22 +110,24 @@ async function examine(
     requireEntryName(change.names.at(-1)!, platform.name)
     const path = change.names.reduce(joinNormalized, top)
 
-    const stats = realDirectories.has(dirname(path)) ? await describe(path).catch(absentIfTooLong) : undefined
+    // Node.js would look up a name that is not UTF-8 with replacement characters, and so find another entry.
+    const isReachable = realDirectories.has(dirname(path)) && path.isWellFormed()
+    const stats = isReachable ? await describe(path).catch(absentIfTooLong) : undefined
     const mark = stats && markAt(path)?.mark
-    const equals = (tree: Tree, entry: TreeEntry | undefined) =>
-      entry && hasEntry(tree.reader, { ...entry, path }, stats, { signal })
+    const { before, after } = change
+    const old = before && before.type !== 'directory' ? { cid: before.cid, reader: versions.before.reader } : undefined
 
     let found: Found = 'other'
     if (!stats) found = 'nothing'
     else if (stats.isDirectory()) found = 'directory'
-    else if (await equals(versions.before, change.before)) found = 'old'
-    else if (await equals(versions.after, change.after)) found = 'new'
+    else if (mark && mark === (await mirror.ownMarkAt(path, { old, signal }))) found = 'own'
+    else if (after && !overwrite && (await isOnDisk(versions.after.reader, after.cid, path, { signal }))) found = 'new'
 
     if (found === 'directory') {
       realDirectories.add(path)
       await modes.lift(path)
     }
-    steps.push({ ...change, path, found, mark })
+    steps.push({ ...change, path, found, mark, isLink: stats?.isSymbolicLink() === true })
   }
 
   return steps
@@ -158,7 +163,7 @@ function absentIfTooLong(error: unknown): undefined {
 
 /** Copies moved files into the store, because the file that is about to be deleted may be their only source. */
 async function keepMovedContent({ reader }: Tree, steps: Step[], { signal }: Abortable): Promise<void> {
-  const leaving = new Set(steps.filter(({ found }) => found === 'old').map(({ before }) => `${before!.cid}`))
+  const leaving = new Set(steps.filter(({ found }) => found === 'own').map(({ before }) => `${before?.cid}`))
   const needed = steps.flatMap(({ after }) => (after?.type === 'file' ? [after.cid] : []))
 
   const moved = needed.filter((cid) => leaving.has(`${cid}`))
@@ -170,11 +175,13 @@ class Update {
   readonly foreign: string[] = []
   readonly #steps: Step[]
   readonly #options: WriteOptions
+  readonly #clear: (path: string) => Promise<Cleared>
   /** The paths at which something of the user's stays. */
   readonly #kept = new Set<string>()
 
-  constructor(steps: Step[], options: WriteOptions) {
+  constructor(steps: Step[], options: WriteOptions, clear: (path: string) => Promise<Cleared>) {
     this.#steps = steps
+    this.#clear = clear
     this.#options = options
   }
 
@@ -182,21 +189,24 @@ class Update {
   async deleteOld(): Promise<void> {
     for (const step of this.#steps.toReversed()) {
       this.#options.signal?.throwIfAborted()
-      const { found, before, after } = step
-      if (!before || before.type === after?.type) continue
+      const { found, after, isLink } = step
+      const fileType = isLink ? 'symlink' : 'file'
 
-      if (found === 'directory' && before.type === 'directory') await this.#deleteDirectory(step)
-      if (found === 'old') await this.#deleteFile(step)
+      if (found === 'directory' && after?.type !== 'directory') await this.#deleteDirectory(step)
+      if (found === 'own' && after?.type !== fileType) await this.#deleteFile(step)
     }
 
     // Where names ignore case, what was in the way may have just been deleted under its old spelling.
     for (const step of this.#steps) if (this.#isUsers(step) && markAt(step.path)) this.#keep(step.path)
+
+    // Another program may have written a name that is not UTF-8, or an earlier release with replacement characters.
+    for (const { path } of this.#steps.filter(({ path, after }) => !after && !path.isWellFormed())) {
+      if (existsSync(bytesOfName(path)) || existsSync(path)) this.#keep(path)
+    }
   }
 
-  /** True if what was found belongs to neither version, and may not be replaced. */
-  #isUsers({ found, before, after }: Step): boolean {
-    if (found === 'directory') return before?.type !== 'directory' && after?.type !== 'directory'
-
+  /** True if a file or link of the user's was found, and may not be replaced. */
+  #isUsers({ found, after }: Step): boolean {
     const isReplaced = this.#options.overwrite && after !== undefined && after.type !== 'directory'
     return found === 'other' && !isReplaced
   }
@@ -208,10 +218,17 @@ class Update {
     this.removed++
   }
 
-  async #deleteDirectory({ path, after }: Step): Promise<void> {
-    if (await removeFolder(path)) return
+  async #deleteDirectory({ path, before, after }: Step): Promise<void> {
+    const wasDirectory = before?.type === 'directory'
+    if (wasDirectory && (await removeFolder(path))) return
 
-    for (const { name } of (await readFolder(path)).entries) this.#keep(joinNormalized(path, name))
+    // Another run may have written files here that the old version lacks.
+    this.removed += (await this.#clear(path)).removed
+    if (!markAt(path)) return
+    if (!wasDirectory) return this.#keep(path)
+
+    const { entries, misnamed } = await readFolder(path)
+    for (const name of [...entries.map((entry) => entry.name), ...misnamed]) this.#keep(joinNormalized(path, name))
     // The directory itself is reported only if it is in the way of a file.
     if (after) this.#keep(path)
     else this.#kept.add(path)
@@ -252,7 +269,7 @@ class Update {
       siblings.push(after)
       sizeBytes += after.sizeBytes ?? 0
       if (after.type === 'directory') links.set(path, [])
-      if (found === 'old') oldMarks.set(path, mark)
+      if (found === 'own') oldMarks.set(path, mark)
     }
 
     // The user may edit a file while its new content is fetched.
@@ -260,24 +277,28 @@ class Update {
     return { links, sizeBytes, mayReplace }
   }
 
-  /** The rows that let a later `get --delete` recognize what this update has written. */
-  *markRows(table: Table, run: { placed: PlacedFiles; isResumed: boolean }): Generator<TableOperation> {
-    const { placed, isResumed } = run
+  /** The rows that let a later run recognize what this update has written. */
+  settledRows(mirror: Mirror, placed: PlacedFiles): TableOperation[] {
+    const settled = new Map<string, ClaimsByName>([[mirror.top, new Map()]])
+    const rows: TableOperation[][] = []
 
     for (const { path, before, after, found, mark } of this.#steps) {
-      if (this.#kept.has(path)) continue
+      if (this.#kept.has(path) || !path.isWellFormed()) continue
 
-      if (after?.type === 'directory') {
-        if (!hasNote(table, path)) yield* noteRows(table, path, [])
-      } else if (before?.type === 'directory') {
-        yield* noteRows(table, path, undefined)
-      }
+      if (after?.type === 'directory') settled.set(path, new Map())
+      else if (before?.type === 'directory') rows.push(mirror.noteRows(path, undefined))
 
       const current = after && after.type !== 'directory' ? markIfReachable(path) : undefined
-      const wasOurs = found === 'old' || (found === 'new' && isResumed)
-      const isOurs = current && placed.isOwn(current, wasOurs ? mark : undefined)
-      if (isOurs || !current) yield fileRow(dirname(path), basename(path), current?.mark)
+      const earlier = found === 'own' ? [{ mark }] : []
+      const claims = after && current ? placed.claimsAfterRun(current, after.cid, earlier) : []
+
+      // A file that has changed since it was written keeps its intent, by which its content can still be recognized.
+      const isSettled = !current || claims.some(({ cid }) => cid)
+      if (isSettled) settled.get(dirname(path))?.set(basename(path), claims)
     }
+
+    for (const [directory, claims] of settled) rows.push(mirror.fileRows(directory, claims))
+    return rows.flat()
   }
 }
 

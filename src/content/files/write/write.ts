@@ -38,10 +38,11 @@ import {
 } from '../system/disk.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
 import { attributesOf, type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
-import { hasContent, placeLink, requireOverwritable } from './already-there.ts'
+import { hasContent, isOnDisk, placeLink, requireOverwritable } from './already-there.ts'
 import type { FolderModes } from './folder-modes.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
+import type { Mirror } from './mirror.ts'
 import { MissingEntries } from './missing.ts'
 import { NameChecks } from './name-checks.ts'
 import { foldedName, joinNormalized, requireSingleName } from './names.ts'
@@ -63,6 +64,8 @@ export interface WriteOptions extends Abortable, Reporting {
   attributesAt?: ((names: readonly string[]) => Promise<Attributes>) | undefined
   /** Reduces the attributes that a stranger may set. `wasThere`: this run has not created the path. */
   limitAttributes?: ((attributes: Attributes, entry: EntryFacts) => Attributes) | undefined
+  /** Records what this run writes, before it is in place. */
+  mirror?: Mirror
   /** Collects every file and link that this run writes. */
   placed?: PlacedFiles
   /** Opens the read-only directories of earlier runs. The caller restores their modes after a failure. */
@@ -117,7 +120,8 @@ export interface WriteDeps {
  * stay, and a retry keeps them. Throws an `IncompleteError` at the end if only some entries could not be written.
  */
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
-  const smallFiles = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
+  const beforeBatch = () => options.mirror?.saveIntents()
+  const smallFiles = new SmallFiles({ ...deps, replaces: options.overwrite ?? false, beforeBatch })
   await using singleBlockRecorder = deps.pieces?.below(resolve(targetPath))
 
   try {
@@ -220,9 +224,7 @@ class TreeWriter implements AsyncDisposable {
     await this.#writeReplacements()
 
     await this.#smallFiles.place()
-    for (const symlink of this.#symlinks)
-      await this.#missing.unlessMissing(symlink.path, () => this.#writeSymlink(symlink))
-
+    await this.#writeSymlinks()
     await this.#setFolderAttributes()
 
     this.#missing.requireNone()
@@ -376,8 +378,8 @@ class TreeWriter implements AsyncDisposable {
   }
 
   async #fillDirectory(directory: Block, path: string, { fresh }: Freshness): Promise<void> {
-    this.#options.placed?.folders.push({ path, fresh })
-    if (!fresh) await this.#options.modes?.lift(path)
+    if (fresh) this.#options.mirror?.intendDirectory(path)
+    else await this.#options.modes?.lift(path)
     await this.#queueFolderAttributes(directory, path, { fresh })
 
     // Removing the leftover temporary files also lists the other names in the directory.
@@ -476,8 +478,10 @@ class TreeWriter implements AsyncDisposable {
     try {
       if (!freshness.fresh && (await this.#keepOrPostpone(file, attributes))) return
 
+      this.#options.mirror?.intendFile(path, root.cid)
       const options = { ...attributes, place: (temporary: string) => this.#moveIntoPlace(temporary, path, file) }
       if (links.length > 0) {
+        await this.#options.mirror?.saveIntents()
         const isWritten = await this.#writeLargeFile(file, options)
         if (!isWritten) return
       } else {
@@ -595,6 +599,17 @@ class TreeWriter implements AsyncDisposable {
     this.#progress.fileCount++
     this.#progress.add(file.sizeBytes, file.path)
     return true
+  }
+
+  async #writeSymlinks(): Promise<void> {
+    const { mirror } = this.#options
+    for (const { cid, path } of this.#symlinks) {
+      if (mirror && !(await isOnDisk(this.#reader, cid, path, this.#lanes))) mirror.intendFile(path, cid)
+    }
+    await mirror?.saveIntents()
+
+    for (const symlink of this.#symlinks)
+      await this.#missing.unlessMissing(symlink.path, () => this.#writeSymlink(symlink))
   }
 
   async #writeSymlink({ cid, path, target }: Entry & { target: Uint8Array }): Promise<void> {

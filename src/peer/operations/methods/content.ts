@@ -128,7 +128,8 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
     const pieces = resolved.space || resolved.isOutside ? undefined : ports.pieces
     const writeOptions = { ...options, name: lastName(ref), requirePlace, attributesAt, signal }
 
-    const writeDeps = { table, pieces, clock, random }
+    const stored = (resolved.space?.store ?? store).readable
+    const writeDeps = { table, stored, pieces, clock, random }
     if (since === undefined) return await writeContent(content, resolved, writeDeps, writeOptions)
 
     // What the open network is asked for is resolved by its own rules.

@@ -1,10 +1,10 @@
 // Applies downloaded (*staged*) changes to a followed directory: one that this machine, the *follower*, keeps equal to
 // a link of another person, the *owner*. It only moves files, and never over another one:
-// - A file that is exactly what the owner had goes to the trash, which keeps it for 30 days, unless it was renamed.
+// - A file that is potluck's (ownership.ts) goes to the trash, which keeps it for 30 days, unless it was renamed.
 // - Anything else is the follower's own. It stays, under a new name if the owner's version needs its place.
 import { rm } from 'node:fs/promises'
 import { dirname, join, parse } from 'node:path'
-import { missingBlock, useFallback } from '../../../base/failures.ts'
+import { useFallback } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import {
   describe,
@@ -17,9 +17,10 @@ import {
   removeFolder,
   syncPath,
 } from '../../../content/files/system/disk.ts'
+import { ownMarkAt } from '../../../content/files/write/own-file.ts'
 import { followDirectory } from '../../../content/files/write/temporary.ts'
 import { clearParking, parkSources } from './moves.ts'
-import { type Change, isOnDisk, type Versions } from './plan.ts'
+import type { Change, Versions } from './plan.ts'
 import { stagedNameOf, stagingOf } from './stage.ts'
 
 const trashOf = (top: string): string => join(top, followDirectory, 'trash')
@@ -86,7 +87,7 @@ async function requireRealParents(top: string, names: readonly string[]): Promis
   }
 }
 
-/** Removes an empty directory, or moves a file to the trash if it is exactly what the owner had. */
+/** Removes an empty directory, or moves a file to the trash if it is potluck's. */
 async function removeOwnersVersion(
   { top, stored, signal }: Versions,
   { names, before }: Change,
@@ -100,18 +101,13 @@ async function removeOwnersVersion(
     return
   }
 
-  for (const cid of before) {
-    const isOwners = await isOnDisk(stored, cid, path, signal).catch(missingBlock)
-    signal.throwIfAborted()
-    if (!isOwners) continue
+  const claims = before.map((cid) => ({ cid }))
+  const mark = await ownMarkAt(stored, path, claims, { signal })
+  if (mark === undefined) return
 
-    const trashPath = join(trash, ...names)
-    await makeFolders(dirname(trashPath))
-    // The mark differs if the file was changed while it was being compared.
-    const isUnchanged = markAt(path)?.mark === found.mark
-    if (isUnchanged) await moveNew(path, trashPath)
-    return
-  }
+  const trashPath = join(trash, ...names)
+  await makeFolders(dirname(trashPath))
+  if (markAt(path)?.mark === mark) await moveNew(path, trashPath)
 }
 
 /** False if something else takes the path. */

@@ -5,12 +5,13 @@ import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { useFallback } from '../../../base/failures.ts'
 import { describe, type Stats, setAttributes } from '../../../content/files/system/disk.ts'
+import { ownMarkAt } from '../../../content/files/write/own-file.ts'
 import { sha256Text } from '../../../core/block.ts'
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import type { StampedAttributes } from '../../../folders/map/attributes.ts'
 import type { GuestDownload } from '../guest/download.ts'
 import { harmless } from '../guest/target.ts'
-import { entriesOf, isOnDisk, isReserved, type Versions } from './plan.ts'
+import { entriesOf, isReserved, type Versions } from './plan.ts'
 
 interface AttributeDeps {
   versions: Versions
@@ -90,7 +91,8 @@ async function adopt(
   const hasTime = mtimeMs === undefined || Math.abs(mtimeMs - stats.mtimeMs) < 1
   if ((hasMode && hasTime) || originals.has(path)) return false
 
-  const isOwners = isPlaced || stats.isDirectory() || (await isOnDisk(content, cid, path, signal).catch(useFallback))
+  const isOwners =
+    isPlaced || stats.isDirectory() || (await ownMarkAt(content, path, [{ cid }], { signal })) !== undefined
   if (isOwners) await setAttributes(path, { mode, mtimeMs })
-  return isOwners === true
+  return isOwners
 }

@@ -2,20 +2,28 @@
 // small block store (a *guest store*) in `follows/` of the home directory. They are separate from the peer's database,
 // so that a command can follow without locking the home. Each change holds the store's lock.
 
+import { rm } from 'node:fs/promises'
 import { dirname, join, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Got } from '../../../api/content.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
-import { makeFolders, readSmall, describe as statIfExists, syncPath } from '../../../content/files/system/disk.ts'
+import {
+  makeFolders,
+  readSmall,
+  rename,
+  describe as statIfExists,
+  syncPath,
+} from '../../../content/files/system/disk.ts'
 import { MissingEntries } from '../../../content/files/write/missing.ts'
 import { NameChecks } from '../../../content/files/write/name-checks.ts'
 import { followDirectory, writeWhole } from '../../../content/files/write/temporary.ts'
 import { cid, count, list, map, maybe, message, type TypeOf, text } from '../../../core/shapes.ts'
 import { decodeGuestTicket } from '../../../network/p2p/door/ticket.ts'
 import { NodeError } from '../../home/errors.ts'
-import { GuestDownload } from '../guest/download.ts'
+import { GuestDownload, type Opened } from '../guest/download.ts'
 import { type GuestStore, openGuestStore, removeGuestStore } from '../guest/guest-store.ts'
 import { Reporter } from '../guest/reporter.ts'
 import { type GuestDeps, Visit } from '../guest/visit.ts'
@@ -27,7 +35,8 @@ import { followAttributes, forgetAttributes } from './attributes.ts'
 import { withMoves } from './moves.ts'
 import { Originals } from './originals.ts'
 import { changesBelow, type Versions } from './plan.ts'
-import { stageChanges } from './stage.ts'
+import { stageChanges, stagingOf } from './stage.ts'
+import { hasVersionMarker, markVersion } from './version-marker.ts'
 import { WatchedDirectories } from './watched.ts'
 
 const rowBytesMax = 64 * 1024
@@ -49,6 +58,8 @@ const followRow = map('followed link', {
   updatedMs: maybe(count('time')),
   /** The owner's stamp of the modes and times that the directory has. */
   stamp: maybe(anyText),
+  /** Where the directory was first followed; undefined if that is `path`. */
+  firstPath: maybe(anyText),
 })
 export type FollowRow = TypeOf<typeof followRow>
 
@@ -75,6 +86,8 @@ export class Followed {
   readonly #deps: GuestDeps
   readonly #directory: string
   readonly #watched: WatchedDirectories
+  /** Set if the staging directory has downloads of no other version than this. */
+  #stagedVersion: CID | undefined
 
   constructor(deps: GuestDeps, directory: string) {
     this.#deps = deps
@@ -88,7 +101,10 @@ export class Followed {
     return rows.decode(await readSmall(this.#rowPath, rowBytesMax))
   }
 
-  async begin(given: Omit<FollowRow, 'bases' | 'updatedMs' | 'stamp'>, options: Abortable): Promise<void> {
+  async begin(
+    given: Omit<FollowRow, 'bases' | 'updatedMs' | 'stamp' | 'firstPath'>,
+    options: Abortable,
+  ): Promise<void> {
     await using _locked = await openGuestStore(this.#deps, this.#directory, options)
     // The marker is potluck's own directory inside the followed one. If it is gone, so is what was written before.
     const marker = join(given.path, followDirectory)
@@ -97,10 +113,11 @@ export class Followed {
 
     await makeFolders(given.path)
     const row = continues
-      ? { ...earlier, ...given }
-      : { ...given, bases: initialBases, updatedMs: undefined, stamp: undefined }
+      ? { ...earlier, ...given, firstPath: firstPathOf(earlier) }
+      : { ...given, bases: initialBases, updatedMs: undefined, stamp: undefined, firstPath: undefined }
     await this.#save(row)
     await makeFolders(marker)
+    if (!continues) await markVersion(row.path, { firstPath: row.path, version: undefined })
   }
 
   /** Brings the directory up to date. Returns undefined if it was. Check `missing` afterwards. */
@@ -121,6 +138,21 @@ export class Followed {
     const awaitsFiles = this.missing.listed.some(({ reason }) => reason === 'withheld')
     if (hasVersion && this.#watched.has(path) && !awaitsFiles) return undefined
 
+    const isClean = shown.root.equals(this.#stagedVersion) || !(await statIfExists(stagingOf(path)))
+    this.#stagedVersion = isClean ? shown.root : undefined
+    try {
+      return await this.#download({ visit, dialog, shown }, ticket, options)
+    } catch (error) {
+      const isFull = codeOf(error) === 'DISK_FULL' || codeOf(error) === 'STORE_FULL'
+      if (isClean || !isFull) throw error
+    }
+
+    // What was staged for earlier versions may supply blocks, and so is deleted only when the disk is full.
+    await rm(stagingOf(path), { recursive: true, force: true })
+    return await this.update(options)
+  }
+
+  async #download({ visit, dialog, shown }: Opened, ticket: string, options: UpdateOptions): Promise<Got | undefined> {
     await using guestStore = await openGuestStore(this.#deps, this.#directory, options)
     // Another process may have changed it before the lock was taken.
     const row = await this.#needRow()
@@ -157,6 +189,13 @@ export class Followed {
     await guestStore.store.gc(options)
   }
 
+  /** Gives the stored state to the `Followed` of `directory`, whose `begin` then continues with it. */
+  async moveTo(directory: string, options: Abortable): Promise<void> {
+    // This waits for an update by another process. The store cannot be renamed while it is open.
+    await (await openGuestStore(this.#deps, this.#directory, options))[Symbol.asyncDispose]()
+    await rename(this.#directory, directory)
+  }
+
   /** The directory and its trash stay. */
   remove(): Promise<void> {
     return removeGuestStore(this.#deps, this.#directory)
@@ -172,12 +211,13 @@ export class Followed {
     const { content, signal } = download
     const { root, stamp, hasAttributes } = download.shown
     const { path } = row
+    const firstPath = firstPathOf(row)
     const startMs = clock.monotonicMs()
 
     await download.requireOfferedType()
 
     // `originals` lists the files that this machine had before the owner did. They never go to the trash.
-    const originals = new Originals(store.table('originals'))
+    const originals = new Originals(store.table('originals'), { path, firstPath })
     const nameChecks = new NameChecks(random)
     const versions: Versions = {
       top: path,
@@ -224,6 +264,7 @@ export class Followed {
     const hasChanged = isNewVersion || changedPaths.length + adjustedCount > 0
     const updatedMs = hasChanged ? Math.floor(clock.nowMs()) : row.updatedMs
     await this.#save({ ...row, bases: staged.keepsEarlier ? bases : [root], updatedMs, stamp })
+    await markVersion(path, { firstPath, version: staged.keepsEarlier ? bases[0] : root })
 
     // If the directory now has only the new version, drop what was kept for the earlier ones.
     const outdatedRootNames = [...store.pins.names(versionPrefix)].filter((name) => name !== versionPrefix + root)
@@ -255,6 +296,16 @@ export class Followed {
     await writeWhole(this.#deps, this.#rowPath, [rows.encode(row)], { mode: 0o600 })
     await syncPath(this.#directory)
   }
+}
+
+function firstPathOf({ firstPath, path }: FollowRow): string {
+  return firstPath ?? path
+}
+
+/** True if the directory that a row describes is no longer at its path, and is at `path` now. */
+export async function hasMovedTo(row: FollowRow, path: string): Promise<boolean> {
+  if (await statIfExists(join(row.path, followDirectory))) return false
+  return await hasVersionMarker(path, { firstPath: firstPathOf(row), version: row.bases[0] })
 }
 
 /** What a `send` has left out of its snapshot. */

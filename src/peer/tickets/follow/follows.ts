@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import * as commands from '../../../advice/commands.ts'
 import type { Got } from '../../../api/content.ts'
 import type { FollowInfo } from '../../../api/tickets.ts'
+import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
@@ -19,7 +20,7 @@ import { storeNameOf } from '../guest/guest-store.ts'
 import { localNameOf, requireApartFromHome, takenName } from '../guest/target.ts'
 import { type GuestDeps, Visit } from '../guest/visit.ts'
 import type { Shown } from '../messages.ts'
-import { Followed, type FollowRow, isSnapshotTicket } from './followed.ts'
+import { Followed, type FollowRow, hasMovedTo, isSnapshotTicket } from './followed.ts'
 import { type FollowerDeps, LinkFollower } from './follower.ts'
 
 export class Follows implements AsyncDisposable {
@@ -56,6 +57,7 @@ export class Follows implements AsyncDisposable {
     const follower = new LinkFollower(this.#deps, followed, path)
     await this.#stopWorker(path)
     try {
+      await this.#takeOverMoved({ path, source: link.source }, options)
       await followed.begin({ ...link, path, password }, options)
       const got = await followed.update({
         repairs: true,
@@ -72,6 +74,19 @@ export class Follows implements AsyncDisposable {
       return { ...(got ?? unchanged), ...(followed.isSnapshot && { snapshot: true }) }
     } finally {
       this.#startWorker(path, follower)
+    }
+  }
+
+  /** If the directory was followed at another path, its records move along. */
+  async #takeOverMoved({ path, source }: Pick<FollowRow, 'path' | 'source'>, options: Abortable): Promise<void> {
+    const directory = join(this.directory, storeNameOf(path))
+    if (await describe(directory)) return
+
+    for (const row of await this.#rows()) {
+      if (row.source !== source || !(await hasMovedTo(row, path))) continue
+
+      await this.#stopWorker(row.path)
+      return await this.#followedAt(row.path).moveTo(directory, options)
     }
   }
 

@@ -3,21 +3,13 @@
 // A parked file has its content's key in its name, and so the update after a crash finds it again.
 import { dirname, join } from 'node:path'
 import type { CID } from 'multiformats/cid'
-import { missingBlock } from '../../../base/failures.ts'
-import {
-  describe,
-  makeFolders,
-  markAt,
-  moveNew,
-  readFolder,
-  removeFolder,
-  rename,
-} from '../../../content/files/system/disk.ts'
+import { describe, makeFolders, moveNew, readFolder, removeFolder, rename } from '../../../content/files/system/disk.ts'
 import { linksBesidesPieces } from '../../../content/files/write/leaf-groups.ts'
 import type { MissingEntry } from '../../../content/files/write/missing.ts'
+import { ownMarkAt } from '../../../content/files/write/own-file.ts'
 import { followDirectory } from '../../../content/files/write/temporary.ts'
 import { codecs, sha256Text } from '../../../core/block.ts'
-import { type Change, entriesOf, isOnDisk, type MoveSource, refusalOf, type Versions } from './plan.ts'
+import { type Change, entriesOf, type MoveSource, refusalOf, type Versions } from './plan.ts'
 
 /** Files are parked in directories of this size, since large ones are slow on FAT. */
 const filesPerBatch = 1_000
@@ -41,8 +33,8 @@ export async function withMoves(versions: Versions, changes: readonly Change[]):
     const paths = candidates.get(keyOf(cid)) ?? []
 
     for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
-      const mark = usedPaths.has(path) ? undefined : markAt(path)?.mark
-      if (!mark || !(await isOnDisk(content, cid, path, signal).catch(missingBlock))) continue
+      const mark = usedPaths.has(path) ? undefined : await ownMarkAt(content, path, [{ cid }], { signal })
+      if (mark === undefined) continue
 
       usedPaths.add(path)
       return { path, mark }
@@ -121,9 +113,8 @@ export async function parkSources(
 
     // Some disks change the mark of an untouched file.
     signal.throwIfAborted()
-    const isIntact =
-      markAt(source.path)?.mark === source.mark || (await isOnDisk(content, after.cid, source.path, signal))
-    if (!isIntact) continue
+    const claims = [{ cid: after.cid, mark: source.mark }]
+    if ((await ownMarkAt(content, source.path, claims, { signal })) === undefined) continue
 
     const batch = `moved-${Math.floor(nowMs)}-${Math.floor(parked.size / filesPerBatch)}`
     const path = join(parkingOf(top), batch, `${keyOf(after.cid)}.${parked.size}`)

@@ -3,18 +3,19 @@
 import { sha256Text } from '../../../core/block.ts'
 import type { Table } from '../../../core/ports.ts'
 
-const keyOf = (path: string): string => sha256Text(path, 'hex')
-
 export class Originals {
   readonly #table: Table
+  readonly #roots: { path: string; firstPath: string }
   readonly #unsaved: string[] = []
 
-  constructor(table: Table) {
+  /** The rows stay under `firstPath` when the followed directory moves to another `path`. */
+  constructor(table: Table, roots: { path: string; firstPath: string }) {
     this.#table = table
+    this.#roots = roots
   }
 
   has(path: string): boolean {
-    return this.#table.get(keyOf(path)) !== undefined
+    return this.#table.get(this.#keyOf(path)) !== undefined
   }
 
   add(path: string): void {
@@ -22,11 +23,17 @@ export class Originals {
   }
 
   save(): Promise<void> {
-    return this.#table.write(this.#unsaved.splice(0).map((path) => ({ put: keyOf(path), value: Uint8Array.of(1) })))
+    return this.#table.write(
+      this.#unsaved.splice(0).map((path) => ({ put: this.#keyOf(path), value: Uint8Array.of(1) })),
+    )
   }
 
   /** Call for the paths that the owner has deleted or replaced. */
   forget(paths: readonly string[]): Promise<void> {
-    return this.#table.write(paths.filter((path) => this.has(path)).map((path) => ({ delete: keyOf(path) })))
+    return this.#table.write(paths.filter((path) => this.has(path)).map((path) => ({ delete: this.#keyOf(path) })))
+  }
+
+  #keyOf(path: string): string {
+    return sha256Text(this.#roots.firstPath + path.slice(this.#roots.path.length), 'hex')
   }
 }

@@ -5,10 +5,10 @@
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { diffEntries } from '../../../content/files/read/diff.ts'
-import { describe, readFolder, readLink } from '../../../content/files/system/disk.ts'
+import { describe, readFolder } from '../../../content/files/system/disk.ts'
 import type { Link } from '../../../content/files/unixfs/dag-pb.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
-import { hasContent, type NameKey } from '../../../content/files/write/already-there.ts'
+import { isOnDisk, type NameKey } from '../../../content/files/write/already-there.ts'
 import type { MissingEntries, MissingReason } from '../../../content/files/write/missing.ts'
 import type { NameChecks } from '../../../content/files/write/name-checks.ts'
 import { foldedName, requireSingleName } from '../../../content/files/write/names.ts'
@@ -169,7 +169,7 @@ async function* changesAt(
     return
   }
 
-  const hasNewContent = after && (await isOnDisk(content, after.cid, path, signal))
+  const hasNewContent = after && (await isOnDisk(content, after.cid, path, { signal }))
   if (!hasNewContent) {
     yield { names, before, after }
     return
@@ -194,17 +194,6 @@ export async function isReserved(top: string, name: string): Promise<boolean> {
   if (!reserved?.ino) return false
 
   return reserved.ino === stats.ino && reserved.dev === stats.dev
-}
-
-/** True if the path is exactly this file or symbolic link. */
-export async function isOnDisk(reader: BlockReader, cid: CID, path: string, signal: AbortSignal): Promise<boolean> {
-  const stats = await describe(path)
-  if (!stats) return false
-  if (cid.code === codecs.raw) return await hasContent(reader, { cid, path, sizeBytes: stats.size }, stats, { signal })
-
-  const node = unixfsOf(await reader.get(cid, { signal }))
-  if (node.type === 'symlink') return stats.isSymbolicLink() && Buffer.compare(await readLink(path), node.target) === 0
-  return node.type === 'file' && (await hasContent(reader, { cid, path, sizeBytes: node.sizeBytes }, stats, { signal }))
 }
 
 async function isDirectory(reader: BlockReader, cid: CID, signal: AbortSignal): Promise<boolean> {

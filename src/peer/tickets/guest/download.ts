@@ -31,7 +31,7 @@ import {
 import { OwnerChannels } from './owner-channels.ts'
 import { type GuestDeps, interrupted, type Visit } from './visit.ts'
 
-interface Opened {
+export interface Opened {
   visit: Visit
   /** The first connection to the owner. */
   dialog: Dialog

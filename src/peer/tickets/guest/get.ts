@@ -16,7 +16,15 @@ import { guestTimes } from '../limits.ts'
 import type { Shown } from '../messages.ts'
 import { GuestDownload } from './download.ts'
 import { finishedBefore, noteFinished } from './finished.ts'
-import { type GuestStore, guestStores, openGuestStore, removeGuestStore, storeNameOf } from './guest-store.ts'
+import {
+  type GuestStore,
+  guestStores,
+  markTarget,
+  openGuestStore,
+  removeGuestStore,
+  storeMarkedFor,
+  storeNameOf,
+} from './guest-store.ts'
 import { Reporter } from './reporter.ts'
 import { localNameOf, requireApartFromHome, takenName, harmless as withSafeMode } from './target.ts'
 import { type GuestDeps, Visit } from './visit.ts'
@@ -73,7 +81,9 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
     // The fingerprint of a user's own directory could take long, and would soon be outdated.
     return { got, isRepeatable: isConfirmed && (isCreatedByDownload || !shown.isFolder) }
   }
-  const { got, isRepeatable } = await write()
+  const { got, isRepeatable } = await write().finally(() =>
+    markTarget(storeDirectory, target.path).catch(logged(deps.log, 'note a download')),
+  )
 
   if (repeatable && isRepeatable) await noteFinished(deps, repeatable, got).catch(logged(deps.log, 'note a download'))
 
@@ -90,7 +100,8 @@ async function storeDirectoryFor({ home }: GuestDeps, targetPath: string): Promi
   const beside = join(dirname(targetPath), downloadPrefix + name)
   if ((await home.isMissing()) && (await lstat(beside))) return beside
 
-  return join(await scratchDirectory(home, guestStores), name)
+  const stores = await scratchDirectory(home, guestStores)
+  return (await storeMarkedFor(stores, targetPath)) ?? join(stores, name)
 }
 
 /**
@@ -192,7 +203,7 @@ async function writeDownload(
     signal,
   }
 
-  const deps = { clock, random, pieces, table: store.table('written') }
+  const deps = { clock, random, pieces, stored: store.readable, table: store.table('written') }
   return await writeContent(content, { root: shown.root, path: [] }, deps, writing).catch(download.explain)
 }
 

@@ -3,11 +3,13 @@
 // so that a download can resume.
 
 import { rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
+import { describe, makeFolder, readFolder } from '../../../content/files/system/disk.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
+import { identityOf } from '../../../content/files/write/mirror-roots.ts'
 import { WrittenPieces } from '../../../content/files/write/written-pieces.ts'
 import { openStore, type Store } from '../../../content/store/open.ts'
 import { sha256Text } from '../../../core/block.ts'
@@ -28,6 +30,25 @@ export const guestStores = 'received'
 /** The name of the directory with the store for a target. */
 export function storeNameOf(target: string): string {
   return sha256Text(target, 'hex').slice(0, 16)
+}
+
+const markerOf = (identity: string): string => `target-${identity}`
+
+/** Lets `storeMarkedFor` find the store after its target, a directory, was renamed. */
+export async function markTarget(directory: string, target: string): Promise<void> {
+  const identity = await identityOf(target)
+  if (identity) await makeFolder(join(directory, markerOf(identity)))
+}
+
+export async function storeMarkedFor(stores: string, target: string): Promise<string | undefined> {
+  const identity = await identityOf(target)
+  if (!identity || !(await describe(stores))) return undefined
+
+  for (const entry of (await readFolder(stores)).entries) {
+    const directory = join(stores, entry.name)
+    if (entry.isDirectory() && (await describe(join(directory, markerOf(identity))))) return directory
+  }
+  return undefined
 }
 
 /** Throws HOME_BUSY while another process or call uses it. */
