@@ -17,6 +17,7 @@ import { codeOf } from '../../base/errors.ts'
 import { useFallback } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { platform } from '../../base/platform.ts'
+import { isOpenInProgram } from '../../base/program-locks.ts'
 import type { Random } from '../../base/random.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
 import { limits } from '../../core/limits.ts'
@@ -173,6 +174,8 @@ export class DiskFiles implements BlockFiles {
   async clone(path: string): Promise<Clone | undefined> {
     const stats = await onDisk(path, () => lstat(path)).catch(useFallback)
     if (!stats || this.#uncloneableDevices.has(stats.dev)) return undefined
+    if (await isOpenInProgram(path)) return undefined
+
     return await this.#limitCalls(() => this.#clone(path, stats.dev))
   }
 

@@ -1,8 +1,11 @@
 // Reads users' files for the blocks that are stored in them. The files can change or disappear at any time, so callers
 // verify every byte. A simulation supplies its own implementation.
-import { constants, open, stat } from 'node:fs/promises'
+import { read } from 'node:fs'
+import { constants, stat } from 'node:fs/promises'
+import { fromCallback } from '../../base/callback.ts'
 import { onDisk } from '../../base/disk-calls.ts'
 import { isTooManyOpenFiles, whenFree } from '../../base/open-files.ts'
+import { closeAfterReading, openForReading } from '../../base/program-locks.ts'
 
 export interface UserFiles {
   /** Fills `bytes` from `offset` on and returns how many were read; undefined if the file is missing or unreadable. */
@@ -26,11 +29,14 @@ export const diskUserFiles: UserFiles = {
 
 async function readInto(bytes: Uint8Array, path: string, offset: number): Promise<number | undefined> {
   try {
-    await using file = await whenFree(() => open(path, readFlags))
+    await using opened = new AsyncDisposableStack()
+    const descriptor = opened.adopt(await whenFree(() => openForReading(path, readFlags)), closeAfterReading)
 
     let filled = 0
     while (filled < bytes.byteLength) {
-      const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, offset + filled)
+      const bytesRead = await fromCallback<number>((done) =>
+        read(descriptor, bytes, filled, bytes.byteLength - filled, offset + filled, done),
+      )
       if (bytesRead === 0) break
       filled += bytesRead
     }

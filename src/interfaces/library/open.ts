@@ -4,6 +4,7 @@
 import { stayAwake, systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { keepProgramLocks } from '../../base/program-locks.ts'
 import { Scope } from '../../base/scope.ts'
 import { type Config, parseSetting } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -39,6 +40,8 @@ export function open(options: Options): Promise<Peer> {
 }
 
 async function openWith(options: Options): Promise<Peer> {
+  keepProgramLocks()
+
   const log = logFrom(options.log)
   const givenSettings = settingsFrom(options, log)
   const callerSignal = signalFrom(options.signal)

@@ -1,15 +1,15 @@
 // Compares stored content with a local path. It compares names and bytes, because equal files can have different CIDs.
 import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
-import { diskError } from '../../content/files/errors.ts'
 import { type Entry, listDirectory } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
-import { describe, readFolder } from '../../content/files/system/disk.ts'
+import { closeFile, describe, openToRead, readAt, readFolder } from '../../content/files/system/disk.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { isHiddenName } from './hidden.ts'
 import type { Outgoing } from './outgoing.ts'
+
+const pieceBytes = 256 * 1024
 
 type Stored = Pick<Entry, 'cid' | 'type' | 'sizeBytes'>
 
@@ -28,10 +28,7 @@ export function isSameContent(
     if (type !== 'file' || !stats.isFile() || stats.size !== sizeBytes) return false
 
     const storedDigest = await digestOf(readFile(reader, cid, { signal }))
-    const localDigest = await digestOf(createReadStream(path, { signal })).catch((error: unknown) => {
-      signal?.throwIfAborted()
-      throw diskError(error, 'read', path)
-    })
+    const localDigest = await digestOf(piecesOf(path, stats.size, { signal }))
     return storedDigest === localDigest
   }
 
@@ -50,6 +47,21 @@ export function isSameContent(
   }
 
   return isSame(root, outgoing.path)
+}
+
+/** Ends early if the file has become shorter. */
+async function* piecesOf(path: string, sizeBytes: number, { signal }: Abortable): AsyncGenerator<Uint8Array> {
+  const descriptor = await openToRead(path)
+  try {
+    for (let offset = 0; offset < sizeBytes; offset += pieceBytes) {
+      signal?.throwIfAborted()
+      const piece = await readAt(descriptor, path, offset, Math.min(pieceBytes, sizeBytes - offset))
+      if (!piece) return
+      yield piece
+    }
+  } finally {
+    await closeFile(descriptor, path)
+  }
 }
 
 async function digestOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {

@@ -3,11 +3,13 @@
 
 import fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
+import { fromCallback } from '../../../base/callback.ts'
 import { onDisk } from '../../../base/disk-calls.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { useFallback } from '../../../base/failures.ts'
 import { whenFree } from '../../../base/open-files.ts'
 import { platform } from '../../../base/platform.ts'
+import { closeAfterReading, openForReading } from '../../../base/program-locks.ts'
 import { sharingRetry } from '../../../base/sharing-retry.ts'
 import { Slots } from '../../../base/slots.ts'
 import { diskError, FilesError } from '../errors.ts'
@@ -56,10 +58,9 @@ async function openFile(
   const releaseSlot = await how.slots.take(1)
 
   try {
-    const opening = () =>
-      new Promise<number>((resolve, reject) => {
-        fs.open(path, how.flags, how.mode, (error, descriptor) => (error ? reject(error) : resolve(descriptor)))
-      })
+    const openForWriting = () => fromCallback<number>((done) => fs.open(path, how.flags, how.mode, done))
+    const isReading = how.slots === readSlots
+    const opening = () => (isReading ? openForReading(path, how.flags) : openForWriting())
     const descriptor = await retry(() => whenFree(() => onDisk(path, opening)))
     slotReleases.set(descriptor, releaseSlot)
     return descriptor
@@ -133,7 +134,7 @@ export async function closeFile(descriptor: number, path: string): Promise<void>
   const releaseSlot = slotReleases.get(descriptor)
   // Forget the descriptor first, because its number can be reused as soon as it is closed.
   slotReleases.delete(descriptor)
-  await call<void>('close', path, (done) => fs.close(descriptor, done)).finally(releaseSlot)
+  await call<void>('close', path, (done) => closeAfterReading(descriptor).then(done, done)).finally(releaseSlot)
 }
 
 export type Stats = Omit<fs.Stats, 'ino'> & { ino: FileId }

@@ -1,10 +1,12 @@
 // Batch operations on many small files, run in a worker thread. The overhead of an asynchronous call from the main
 // thread exceeds the cost of the system call itself, and each small file needs about ten calls.
 
+import { basename } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { systemClock } from '../../../base/clock.ts'
 import { diskOf } from '../../../base/disk-calls.ts'
 import { platform } from '../../../base/platform.ts'
+import { filesOpenInProgram, keepsProgramLocks } from '../../../base/program-locks.ts'
 import type { Random } from '../../../base/random.ts'
 import { awaitingDisk } from '../../../base/step-progress.ts'
 import { cidFrom } from '../../../core/cid.ts'
@@ -145,6 +147,33 @@ async function pathsPassing(check: 'check use' | 'check locks', paths: string[])
  * or cannot be read. The caller should add that file individually, which reports any error.
  */
 export async function addAll(run: AddRun, paths: string[]): Promise<(Part | undefined)[]> {
+  if (!keepsProgramLocks()) return await addInThread(run, paths)
+
+  const unlocked = await withoutLockable(paths)
+  const parts = await addInThread(run, unlocked)
+  const partsByPath = new Map(unlocked.map((path, index) => [path, parts[index]]))
+  return paths.map((path) => partsByPath.get(path))
+}
+
+/** The size of a database is a multiple of this, as is that of an empty lock file. */
+const pageBytesMin = 512
+
+/**
+ * Leaves out the files that the embedding program may have locked, since the thread closes what it reads. That includes
+ * possible databases that it has not opened, because it may do so while the thread is reading.
+ */
+async function withoutLockable(paths: string[]): Promise<string[]> {
+  const described = await describeAll(paths)
+  const isOpen = filesOpenInProgram()
+
+  return paths.filter((path, index) => {
+    const stats = described[index]
+    if (!stats || stats instanceof Error || stats.size % pageBytesMin === 0) return false
+    return !isOpen({ ...stats, name: basename(path), ino: Number(stats.ino) })
+  })
+}
+
+async function addInThread(run: AddRun, paths: string[]): Promise<(Part | undefined)[]> {
   const mostBytes = Math.min(limits.inlineBytesMax, run.profile.chunkBytes)
   const giveBack = await run.bytesInFlight.take(paths.length * mostBytes)
 

@@ -6,6 +6,7 @@ import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'
+import { isOpenInProgram } from '../../../base/program-locks.ts'
 import { diskError, FilesError } from '../../../content/files/errors.ts'
 import type { Stats } from '../../../content/files/system/disk.ts'
 import { describe, makeFolders, readFolder, syncPath } from '../../../content/files/system/disk.ts'
@@ -105,6 +106,9 @@ export class TreeCopy {
     const signature = stats.isDirectory() ? 'directory' : `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`
     const previousSignature = this.#signatures.get(source)
     if (previousSignature === signature && (await describe(target))) return false
+
+    if (stats.isFile() && (await isOpenInProgram(source)))
+      throw new FilesError('DISK_FAILED', `cannot copy '${source}' while this program has it open; close it first`)
 
     try {
       if (previousSignature !== undefined) await removeTree(target)
