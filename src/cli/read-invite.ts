@@ -30,10 +30,15 @@ async function readStdin({ output, signal }: Context): Promise<string> {
       throw new NetError('INVITE_INVALID', 'this text is too long: paste only the invite')
   }
 
+  return decodeMessage(bytes)
+}
+
+/** Decodes a message around an invite or a ticket, however it was saved. */
+export function decodeMessage(bytes: Buffer): string {
   try {
     return decodeText(bytes)
   } catch {
-    // The encoding is unknown. Latin-1 may garble the surrounding message, but not the invite, which is ASCII.
+    // The encoding is unknown. Latin-1 may garble the surrounding message, but not the code in it, which is ASCII.
     return bytes.toString('latin1')
   }
 }

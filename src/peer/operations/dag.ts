@@ -10,6 +10,7 @@ import { batchTooLarge, ValueBatch } from '../../content/files/unixfs/value-batc
 import { blockOfValue, jsonOfValue, textOfJson, valueOfJson, valueTooLarge } from '../../content/files/unixfs/values.ts'
 import type { Block } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
+import { NodeError } from '../home/errors.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
@@ -44,6 +45,18 @@ interface NewDag {
 /** Base64, escapes and indentation make a value larger as JSON. */
 const jsonBytesMax = 4 * limits.blockBytesMax
 
+function valueOfLine(line: string): unknown {
+  if (line.length > jsonBytesMax || Buffer.byteLength(line) > jsonBytesMax) throw valueTooLarge()
+  return valueOfJson(line)
+}
+
+/** An empty batch is what a failed export leaves, so it must not take the place of earlier values. */
+function requireNothingReplaced({ name, replaces }: DagPutOptions): void {
+  const replaced = name ?? replaces
+  if (replaced !== undefined)
+    throw new NodeError('REQUEST_INVALID', `the input is empty, so nothing was stored, and ${replaced} is unchanged`)
+}
+
 export class Dag {
   readonly #deps: DagDeps
 
@@ -69,7 +82,7 @@ export class Dag {
       let number = 0
       for (const [line] of textOfJson(bytes).matchAll(/[^\n]*\n?/g)) {
         number++
-        if (line.trim() !== '') batch.add(`line ${number}`, () => valueOfJson(line))
+        if (line.trim() !== '') batch.add(`line ${number}`, () => valueOfLine(line))
         await breaks.due({ signal })
       }
       return await this.#storeBatch(batch, { ...options, signal })
@@ -107,6 +120,8 @@ export class Dag {
   }
 
   async #storeBatch(batch: ValueBatch, options: StoreOptions): Promise<DagStoredAll> {
+    if (batch.blocks.length === 0) requireNothingReplaced(options)
+
     const nodes = batch.nodes()
     const root = nodes.pop()!
     const distinct = new Map([...batch.blocks, ...nodes].map((block) => [block.cid.toString(), block]))

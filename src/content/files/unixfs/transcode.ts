@@ -37,6 +37,10 @@ export function transcode(bytes: Uint8Array, { from, to }: { from: number; to: n
   if (!isCbor(to)) return encoded
 
   if (isJson(from)) {
+    // The library's result is exact unless a number was written as a float.
+    const mayHaveFloats = /\d[.e]/i.test(textOf(bytes))
+    if (to === codecs.dagCbor && !mayHaveFloats) return encoded
+
     const options = { isSorted: to === codecs.dagCbor }
     return orInvalid('this node cannot be stored', () => cborOf(withFloats(value, numbersIn(bytes)), options))
   }
@@ -134,13 +138,27 @@ function cborOf(value: unknown, options: { isSorted: boolean }): Uint8Array {
   }
   if (!isContainer(value)) return dagCbor.encode(value)
 
-  if (Array.isArray(value))
-    return Buffer.concat([cborHead(cborList, value.length), ...value.map((part) => cborOf(part, options))])
+  if (Array.isArray(value)) return Buffer.concat([cborHead(cborList, value.length), ...cborOfItems(value, options)])
 
   const entries = Object.entries(value).map(([key, part]) => [dagCbor.encode(key), cborOf(part, options)] as const)
   // An encoded key begins with its length, so this puts shorter keys first, as DAG-CBOR requires.
   if (options.isSorted) entries.sort(([a], [b]) => Buffer.compare(a, b))
   return Buffer.concat([cborHead(cborMap, entries.length), ...entries.flat()])
+}
+
+/** Leaves each run of simple items to the library at once, because a call costs far more than an item. */
+function* cborOfItems(items: unknown[], options: { isSorted: boolean }): Generator<Uint8Array> {
+  const withoutHead = (run: unknown[]) => dagCbor.encode(run).subarray(cborHead(cborList, run.length).byteLength)
+  let start = 0
+
+  for (const [at, item] of items.entries()) {
+    if (!(item instanceof Float) && !isContainer(item)) continue
+
+    if (start < at) yield withoutHead(items.slice(start, at))
+    yield cborOf(item, options)
+    start = at + 1
+  }
+  if (start < items.length) yield withoutHead(items.slice(start))
 }
 
 /** A list or map begins with its length as an unsigned integer, with other upper bits. */
