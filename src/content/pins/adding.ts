@@ -170,7 +170,10 @@ class PinAttempt {
 
   #withNewRequest(pin: Pin | undefined): Pin {
     const requested = withRequest(pin, this.#cid, this.#options.sizeBytes, this.#request, this.#seriesOf(pin))
-    return withLabel(requested, this.#label)
+    const existingName = pin?.label?.name
+    const keepsLabel =
+      this.#options.label === undefined && existingName !== undefined && existingName !== this.#label.name
+    return keepsLabel ? requested : withLabel(requested, this.#label)
   }
 
   #seriesOf(pin: Pin | undefined): Pin['series'] {
@@ -189,6 +192,7 @@ function newRequest(
 ): { pinRequest: PinRequest; label: NonNullable<Pin['label']> } {
   const { copies, offload, tag, expiresMs } = options
   const by = membership.self
+  const name = options.label ?? options.defaultLabel
 
   // A tag lets the caller end this request alone. It is stored in the ID, as `TAG~RANDOM`.
   const unique = bytesToString(random.bytes(requestIdBytes), 'base64url')
@@ -200,7 +204,7 @@ function newRequest(
 
   return {
     pinRequest: { id, by, copies, expiresMs: endsMs, offload },
-    label: { name: options.label && cutLabel(options.label), by, atMs },
+    label: { name: name && cutLabel(name), by, atMs },
   }
 }
 

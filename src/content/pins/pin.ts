@@ -153,6 +153,8 @@ export const replicaPrefix = 'held/'
 export const ownPrefix = 'kept/'
 /** `repinned/CID`: an offline command pinned a CID that already had one of the two rows above. */
 export const repinnedPrefix = 'repinned/'
+/** With a pin's key: the user gave the repinned root a label, which replaces the one in the record. */
+export const relabeledPrefix = 'relabeled/'
 /** `unpinned/KEY`: an offline command removed the root of a replica or of an own copy. */
 export const unpinnedPrefix = 'unpinned/'
 /** The wall time of the last check that every locally pinned root has a pin record. A local pin deletes this row. */

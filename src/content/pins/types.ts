@@ -38,6 +38,8 @@ export interface PinOptions extends Abortable {
   replaced?: CID | undefined
   /** The pin's display name. */
   label?: string | undefined
+  /** The display name if `label` is absent and the pin has none yet. */
+  defaultLabel?: string | undefined
   /** Names this pin request, so that it can be ended alone: at most 16 characters, none of them `~`, `.` or `:`. */
   tag?: string | undefined
   /** Build new groups even if those in the pin's record seem usable. */

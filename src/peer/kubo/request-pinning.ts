@@ -39,9 +39,7 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
     if (!isLeftOver) await pinContent(pinningDeps, root, {}, { signal })
   }
 
-  // An existing pin keeps its label.
-  const label = isClusterPin ? undefined : request.pin.name
-  await pinContent(pinningDeps, root, { label }, { tag: request.id, signal })
+  await pinContent(pinningDeps, root, { defaultLabel: request.pin.name }, { tag: request.id, signal })
 }
 
 /** Fetches the content. Its *origins* are the peers that, according to the client, have it. */

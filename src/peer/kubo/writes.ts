@@ -17,7 +17,7 @@ import { nameAt } from '../node/named-content.ts'
 import { notPublic } from '../node/public-pins.ts'
 import { contentOf } from '../operations/content.ts'
 import { requireUnnamed } from '../operations/names.ts'
-import { pinContent, pinStatus, unpinContent } from '../operations/pins.ts'
+import { type PinRequestOptions, pinContent, pinStatus, unpinContent } from '../operations/pins.ts'
 import { refuseOnStorage } from '../operations/role-guard.ts'
 import { rpcLimits } from './limits.ts'
 import { cidAt, cidOf, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
@@ -59,7 +59,7 @@ export function addEntries(
 
     const distinct = new Map(roots.map((root) => [root.cid.toString(), root]))
     await eachOf(distinct.values(), rpcLimits.atOnce, async ({ cid, name, dagBytes, blocks }) => {
-      const request = { label: label ?? name }
+      const request = { label, defaultLabel: name }
 
       // Only here has the caller sent every byte. Other calls can link to content that it has never seen.
       if (publishes(context)) await context.deps.publishing.publishSupplied(cid, request, signal)
@@ -181,11 +181,15 @@ async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Pro
   await pinContent(deps.pinning(), root, {}, { signal })
 }
 
-export function pinPath(context: RpcContext, path: string, label: string | undefined): Promise<CID> {
+export function pinPath(
+  context: RpcContext,
+  path: string,
+  labels: Pick<PinRequestOptions, 'label' | 'defaultLabel'>,
+): Promise<CID> {
   return runAt(context, path, 'pin add', async (content, ref, options) => {
     const cid = await cidOf(content, ref, options)
     await content.fetchDag(cid, options)
-    await pinContent(context.deps.pinning(), cid, { label }, options)
+    await pinContent(context.deps.pinning(), cid, labels, options)
     return cid
   })
 }

@@ -55,7 +55,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   requireValidPinRequest(pinning, given)
 
   const defaultLabel = typeof source === 'string' ? basename(source) : undefined
-  const options = { ...withFetchLimit(given, 'reading'), label: given.label ?? defaultLabel }
+  const options = { defaultLabel, ...withFetchLimit(given, 'reading') }
 
   // `pins` is set only if enough other members are online to take the content while it is read.
   const mayStream = given.offload && !given.reference

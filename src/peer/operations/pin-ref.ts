@@ -13,7 +13,7 @@ export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinO
   const pinning = state.pinning()
   requireValidPinRequest(pinning, options)
 
-  const request = { ...options, label: options.label ?? defaultLabelOf(ref) }
+  const request = { defaultLabel: defaultLabelOf(ref), ...options }
   const { cid, info } = await whileFetched(deps, ref, options, async (cid, signal) => ({
     cid,
     info: await pinContent(pinning, cid, request, { signal }),

@@ -62,8 +62,8 @@ export async function pinForPublishing(deps: PublicPinDeps, given: string, optio
     const isPath = passage.isInFolder || isSnapshot
     if (!hidden && !isPath && type === 'directory') requireNoHidden(given, contents)
 
-    const label = argument.name ?? defaultLabelOf(ref)
-    if (!dryRun) await pinContent(deps.pinning(), cid, { label }, { dagBytes, tag: publicationTag, signal })
+    const defaultLabel = argument.name ?? defaultLabelOf(ref)
+    if (!dryRun) await pinContent(deps.pinning(), cid, { defaultLabel }, { dagBytes, tag: publicationTag, signal })
     return { cid, ref, contents }
   })
 }

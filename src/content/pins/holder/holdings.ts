@@ -27,6 +27,7 @@ import {
   type Pin,
   pinKey,
   pinPrefix,
+  relabeledPrefix,
   repinnedPrefix,
   replicaPrefix,
   unpinnedPrefix,
@@ -161,8 +162,15 @@ export class Holdings extends CopyIndex {
 
   async forgetRepinned(key: string): Promise<void> {
     const cids = this.#repinned.get(key) ?? []
-    await this.#deps.table.write(cids.map((cid) => ({ delete: repinnedPrefix + cid.toString() })))
+    const rows = [relabeledPrefix + key, ...cids.map((cid) => repinnedPrefix + cid.toString())]
+
+    await this.#deps.table.write(rows.map((row) => ({ delete: row })))
     this.#repinned.delete(key)
+  }
+
+  /** True if the user gave this cluster pin a label while no peer was running. */
+  isRelabeled(key: string): boolean {
+    return this.#deps.table.get(relabeledPrefix + key) !== undefined
   }
 
   copyUnder(name: string | CID): GuardedCopy | undefined {

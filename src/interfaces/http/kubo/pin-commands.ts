@@ -23,7 +23,7 @@ async function* addPins(call: Call): AsyncGenerator<object> {
 
   const pins: string[] = []
   for (const path of call.args) {
-    const cid = await pinPath(call, path, call.options.text('name'))
+    const cid = await pinPath(call, path, { label: call.options.text('name') })
     pins.push(call.options.cidText(cid))
   }
 
@@ -47,7 +47,7 @@ async function removePins(call: Call): Promise<object> {
 async function updatePin(call: Call): Promise<object> {
   const unpins = call.options.flag('unpin') ?? true
   const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
-  const to = await pinPath(call, call.args[1]!, from.label)
+  const to = await pinPath(call, call.args[1]!, { defaultLabel: from.label })
 
   if (unpins && (await areTwoPins(call, from.cid, to))) await unpinReplaced(call, from.cid, to)
   return { Pins: [from.cid, to].map((cid) => call.options.cidText(cid)) }

@@ -32,7 +32,8 @@ export class PinCopier {
   /** Throws KUBO_REFUSED if Kubo lacks a block, and the errors of reading a CAR. */
   async copy(pin: WantedPin, { publishes, signal }: { publishes: boolean; signal: AbortSignal }): Promise<void> {
     const { store, pinning, publishing } = this.#deps
-    const { cid, ...request } = pin
+    const { cid, label, ...replication } = pin
+    const request = { ...replication, defaultLabel: label }
     const root = CID.parse(cid)
 
     using lease = store.lease('import')

@@ -218,7 +218,7 @@ export class NamedPins {
     // The result of an operation with `name` is most likely new, while a CID that is given may well be a user's pin.
     const mayHaveLabel = existing === 'unknown' ? options.name === undefined : existing?.label !== undefined
     const defaultLabel = mayHaveLabel ? undefined : nameLabelPrefix + name
-    const pinOptions = { ...options, label: options.label ?? defaultLabel, replaces: old }
+    const pinOptions = { defaultLabel, ...options, replaces: old }
 
     const hasPreviousRequest = replaced !== undefined && tagsOfName(replaced.ids, name).length > 0
     if (hasPreviousRequest && replaced.copies > pinning.copies) pinOptions.copies ??= replaced.copies

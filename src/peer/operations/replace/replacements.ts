@@ -80,7 +80,11 @@ export class PinReplacements {
     const { ids: requests, isKeptByName, copies, label } = await this.#requestsOf(old, { signal })
     const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
     const inheritedLabel = isKeptByName && label?.startsWith(nameLabelPrefix) ? undefined : label
-    const pinOptions = { ...options, label: options.label ?? inheritedLabel, ...(inheritsCopies && { copies }) }
+    const pinOptions = {
+      ...options,
+      ...(inheritedLabel && { defaultLabel: inheritedLabel }),
+      ...(inheritsCopies && { copies }),
+    }
     const result = await pin(pinOptions)
 
     const successor = CID.parse(result.cid)
