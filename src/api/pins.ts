@@ -165,6 +165,9 @@ export const preview = object({
   endingKeys,
   endingUploads,
   warning: zoneWarning,
+  strict: optional(
+    word(['waiting', 'lost'], 'strict writes and S3 would stop: until other members are back, or until `recover`'),
+  ),
   unreached: list(text<PeerId>(), 'members that did not report their pins; the totals may be incomplete'),
 })
 export type PreviewInfo = TypeOf<typeof preview>

@@ -7,6 +7,7 @@ import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { spanText } from '../../peer/health/problems/problem.ts'
 import { parseRole } from '../../peer/home/parse-role.ts'
+import { confirmForget } from '../confirm-forget.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { endingKeysText, unpinnedWarning, uploadText } from '../pin-text.ts'
@@ -41,6 +42,7 @@ export const registerMembers: Register = (parent) => {
     flags: [['--accept-loss', 'proceed even if that machine is the only reader of a private folder']],
     examples: ['potluck forget laptop', 'potluck forget 12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
+      await confirmForget({ peer, output, signal }, given)
       const forgotten = await peer.forget(given, { signal, ...(acceptLoss === true && { acceptLoss }) })
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
 

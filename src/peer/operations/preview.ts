@@ -10,7 +10,7 @@ import type { Components } from '../node/assemble.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { memberNamed } from '../node/membership.ts'
 
-type Cluster = Pick<Components, 'members' | 'pins'>
+type Cluster = Pick<Components, 'members' | 'pins' | 'records'>
 
 /** Throws REQUEST_INVALID, CONFIG_INVALID. Reads all pins of the cluster. */
 export async function previewChange(
@@ -24,7 +24,16 @@ export async function previewChange(
 
   const { kind, peer: peerId, ...zone } = change
   const warning = 'zone' in change && ownZoneWarning(cluster.members, change.zone)
-  return { change: kind, peerId, ...zone, ...preview, ...(warning && { warning }) }
+  const strict = kind === 'forget' ? cluster.records.votes.stateWithout(peerId) : 'available'
+
+  return {
+    change: kind,
+    peerId,
+    ...zone,
+    ...preview,
+    ...(warning && { warning }),
+    ...(strict !== 'available' && { strict }),
+  }
 }
 
 function changeOf({ members }: Cluster, names: MachineNames, asked: string): Change {

@@ -1,8 +1,9 @@
 // Tells which voters are offline, and whether enough of them remain for strict operations. It uses local knowledge only
 // and sends nothing. layout-worker.ts explains the terms.
+import { partitionCount } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Voting } from '../types.ts'
-import { deciders, isMet, toleranceOf } from './layout.ts'
+import { blocking, deciders, isMet, ownersOf, toleranceOf } from './layout.ts'
 import { isMember } from './layout-store.ts'
 import type { ReconfigureDeps, Reconfigurer } from './reconfigure.ts'
 import type { Registers } from './registers.ts'
@@ -30,6 +31,23 @@ export function votingOf(deps: VoterDeps, isLayoutCurrent: () => boolean): Votin
   const isEnough = quorums.every((quorum) => absentCountIn(quorum.voters) <= quorum.absentMax)
   if (isEnough) return { ...common, state: 'available' }
   return { ...common, state: 'waiting', advice: absenceAdvice(deps, absent) }
+}
+
+/** A voter is replaced only if the others can choose the next layout, and can hand over each of its partitions. */
+export function stateWithout(
+  { layouts, membership }: Pick<VoterDeps, 'layouts' | 'membership'>,
+  forgotten: PeerId,
+): Voting['state'] {
+  const voters = layouts.current?.voters
+  if (!voters) return 'available'
+
+  const handovers = Array.from({ length: partitionCount }, (_, partition) => blocking(ownersOf(voters, partition)))
+  const affected = [deciders(voters), ...handovers].filter(({ owners }) => owners.includes(forgotten))
+  const areMetBy = (counts: typeof isMember): boolean =>
+    affected.every((quorum) => isMet(quorum, (peer) => peer !== forgotten && counts(membership, peer)))
+
+  if (!areMetBy(isMember)) return 'lost'
+  return areMetBy(seemsUp) ? 'available' : 'waiting'
 }
 
 /** The offline members among the planned, present and previous voters. */

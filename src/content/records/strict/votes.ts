@@ -14,6 +14,7 @@ import type { LayoutWorker } from './layout-worker.ts'
 import type { StrictOperations } from './operations.ts'
 import type { Registers } from './registers.ts'
 import { withVote } from './salvage.ts'
+import { stateWithout } from './voter-status.ts'
 import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
 interface VotesDeps {
@@ -40,6 +41,8 @@ export function votesOf(deps: VotesDeps): Votes {
       const voters = layouts.current?.voters ?? electorateOf(view).members
       return voters.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer)
     },
+
+    stateWithout: (peer) => stateWithout(deps, peer),
 
     hasMajority(key) {
       const layout = layouts.current

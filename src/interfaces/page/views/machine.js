@@ -156,6 +156,11 @@ function afterForgetting({ rotated, secretAdmits, knew }) {
   return sentences.filter(Boolean).join('. ')
 }
 
+const strictStops = {
+  waiting: 'until the other offline machines are back',
+  lost: html`until you run <code>potluck recover --accept-loss</code>`,
+}
+
 function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
   const [moved, setMoved] = useState()
   useEffect(() => {
@@ -174,7 +179,8 @@ function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
     <${Dialog} title=${title} onClose=${onClose}>
       <p>${text}</p>
       <p class="banner" role="status">${moved ? movedText(moved) : 'Calculating how much data would be copied …'}</p>
-      <div class="buttons"><${Act} class="danger" run=${confirm}>${verb}<//><button onClick=${onClose}>Cancel</button></div>
+      ${moved?.strict && html`<p class="banner care" role="alert">S3 and strict writes then stop ${strictStops[moved.strict]}.</p>`}
+      <div class="buttons"><${Act} class="danger" disabled=${!moved} run=${confirm}>${verb}<//><button onClick=${onClose}>Cancel</button></div>
     <//>
   `
 }
