@@ -3,7 +3,7 @@
 import { finding } from './findings.ts'
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
+import { count, flag, list, object, optional, retentionTime, type TypeOf, text, word } from './schema.ts'
 
 const local = optional(
   flag('only this machine keeps the snapshot, because a member needs an upgrade or the folder has too many snapshots'),
@@ -101,7 +101,7 @@ export const snapshotOperations = {
     positional: byLabel,
     options: {
       lockMs: optional(
-        quantity('future', 'the snapshot cannot be removed before this time, in milliseconds since 1970'),
+        retentionTime('future', 'the snapshot cannot be removed before this time, in milliseconds since 1970'),
       ),
     },
     result: snapshot,

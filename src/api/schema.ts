@@ -57,6 +57,9 @@ export const integer = (description?: string) => schema<number>({ type: 'integer
 /** A whole number that an HTTP request may also give as text: `2 days`, `yesterday`, `1,5GB`. */
 export const quantity = (kind: 'duration' | 'past' | 'future' | 'size', description: string) =>
   schema<number>({ type: 'integer', minimum: 0, 'x-text': kind }, description)
+/** A quantity that says how long data is kept. As text, it must not be one that may mean months or days. */
+export const retentionTime = (kind: 'duration' | 'future', description: string) =>
+  schema<number>({ type: 'integer', minimum: 0, 'x-text': kind, 'x-retention': true }, description)
 /** A string enum. */
 export const word = <const W extends string>(words: readonly W[], description?: string) =>
   schema<W>({ type: 'string', enum: words }, description)

@@ -1,6 +1,8 @@
 // Reads flag values with the shared parsers and prints their warnings on stderr, so that piped output stays the same.
+
 import { systemClock } from '../base/clock.ts'
 import { parseMoment } from '../core/input/moment.ts'
+import { requireClearRetention } from '../core/input/retention.ts'
 import { durationWarning, momentWarning } from '../core/input/warnings.ts'
 import { parseTime } from '../core/units.ts'
 import { NodeError } from '../peer/home/errors.ts'
@@ -18,6 +20,19 @@ export function durationFlag(output: Messages, flag: string, value: unknown): nu
   const durationMs = parseTime(String(value))
   warn(output, flag, durationWarning(String(value)))
   return durationMs
+}
+
+/** Parses how long data is kept, and returns milliseconds. Throws TIME_INVALID, also for `6m` and `90`. */
+export function retentionFlag(output: Messages, flag: string, value: unknown): number | undefined {
+  if (value !== undefined) requireClearRetention(String(value))
+  return durationFlag(output, flag, value)
+}
+
+/** Parses the end of a lock, as `futureFlag` does. Throws TIME_INVALID, also for `6m` and `90`. */
+export function lockFlag(output: Messages, value: unknown): number | undefined {
+  if (value === undefined) return undefined
+  requireClearRetention(String(value))
+  return futureFlag(output, '--lock', String(value))
 }
 
 /** Parses a positive whole number. Throws REQUEST_INVALID. */
@@ -45,7 +60,7 @@ export function expiresFlag(output: Messages | undefined, value: unknown): numbe
 }
 
 /** Parses a date, or a duration from now, into milliseconds since 1970. Throws TIME_INVALID. */
-export function futureFlag(output: Messages | undefined, flag: string, text: string): number {
+function futureFlag(output: Messages | undefined, flag: string, text: string): number {
   const atMs = parseMoment(text, 'future', systemClock.nowMs())
   if (output) warn(output, flag, momentWarning(text))
   return atMs

@@ -35,12 +35,17 @@ test('retention is set as people type it and reaches the other machine', async (
       headers,
       body: JSON.stringify({ name: 'photos/', ...args }),
     })
-  assert.match((await anna!.run('folder', 'share', path, '--keep', '90')).stderr, /90 seconds; for days write 90d/)
+  assert.match((await anna!.run('folder', 'share', path, '--keep', '90')).stderr, /ambiguous: write 90d for days/)
+  assert.equal((await anna!.run('folder', 'share', path, '--keep', '90d')).code, 0)
+  assert.match((await anna!.run('folder', 'set', path, '--keep', '6m')).stderr, /ambiguous/)
+  assert.match((await anna!.run('folder', 'snapshot', path, 'kept', '--lock', '6M')).stderr, /ambiguous/)
+  assert.match((await anna!.run('config', 'lock.max', '90')).stderr, /ambiguous/)
   await until('ben opens it', async () => (await post('open', { path: program.path('copy') })).ok)
   assert.equal((await anna!.run('folder', 'set', path, '--keep', '1 week')).lines[0]?.keepMs, 7 * 86_400_000)
   await until('ben has the new period', async () => (await (await post('status', {})).text()).includes('"7 days"'))
   assert.equal((await post('set', { keepMs: '90' })).status, 400)
-  assert.match((await post('set', { keepMs: '3M' })).headers.get('x-potluck-warning')!, /3mo/)
+  assert.match(await (await post('set', { keepMs: '3M' })).text(), /ambiguous/)
+  assert.match(await (await post('snapshot', { label: 'kept', lockMs: '3m' })).text(), /ambiguous/)
   await until('the file is listed', async () =>
     (await (await post('diff', { sinceMs: 'yesterday' })).text()).includes('a.txt'),
   )

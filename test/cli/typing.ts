@@ -99,7 +99,7 @@ async function prepare({ text }: Line): Promise<void> {
   if (/folder merge/.test(text))
     for (const name of text.split(' ').slice(3, 5)) await said('desk', `potluck folder create ${name}`)
   if (/share ~\/diary/.test(text) && /diary/.test(await said('desk', 'potluck folder ls')))
-    await said('desk', 'potluck folder rm diary')
+    await said('desk', 'potluck folder rm diary --yes')
   if (/^potluck pin restore/.test(text)) await shell.type('desk', `potluck pin rm --force ${known.cid}`)
   if (/folder recover/.test(text)) {
     known.holder = (await said('attic', 'potluck --json status')).match(/\/ip4[^"]*/)![0]

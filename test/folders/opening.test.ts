@@ -86,7 +86,7 @@ describe('reopening after missed changes', { concurrency: true }, () => {
       await missChanges(name)
       if (name === 'purged') for (const path of Object.keys(missed)) await anna.peer.folders.purge(name, path)
       if (name === 'removed') {
-        await anna.peer.folders.remove(name)
+        await anna.peer.folders.remove(name, { yes: true })
         await anna.peer.pinRestore(name)
         await anna.peer.folders.open(name, anna.at(name))
       }

@@ -85,6 +85,6 @@ test('a folder that is removed before the cluster is reached is never shown to i
   const { line } = await anna.peer.invite()
   await anna.stop()
   await assert.rejects(ben.peer.join(line), { code: 'JOIN_UNREACHED' })
-  await ben.peer.folders.remove('secret')
+  await ben.peer.folders.remove('secret', { yes: true })
   assert.deepEqual((await ben.peer.joinPreview()).folders, [])
 })

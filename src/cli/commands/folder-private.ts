@@ -8,7 +8,6 @@ import type { PeerFolders } from '../../api/operations.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { askLine } from '../ask.ts'
 import type { Output } from '../output.ts'
-import { keyAdvice } from './folder-access.ts'
 
 const lockedText = `the folder's unencrypted copies stay on the machines that store them until its locks expire; see '${commands.folderLocks()}'`
 
@@ -82,8 +81,6 @@ export function sayConverted(
     )
   if (unasked.length > 0)
     output.say(`links on ${unasked.join(', ')} could not be checked; '${commands.linkLs()}' there shows them`)
-
-  output.say(keyAdvice(name))
 }
 
 export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>): string[] {

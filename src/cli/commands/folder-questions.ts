@@ -14,7 +14,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { withDownloadConsent } from '../../peer/operations/folders/downloads.ts'
 import { hiddenText, possibleNamesake } from '../../peer/operations/folders/hidden-text.ts'
 import { type FolderQuestions, listHidden } from '../../peer/operations/setup/folders.ts'
-import { agrees, isInteractive } from '../agree.ts'
+import { agrees, hasTerminal, isInteractive } from '../agree.ts'
 import type { OnPeer } from '../define.ts'
 import { oneLine } from '../output.ts'
 
@@ -45,6 +45,16 @@ export async function confirmNewFolder(on: OnPeer, name: string): Promise<true |
   if (hidden.length === 0) return undefined
   if (await folderQuestions(on).sharesAnyway(name, hidden)) return true
   throw new NodeError('CONFIRMATION_NEEDED', 'no folder was created')
+}
+
+/** Like `confirmNewFolder`, before removing a folder whose files do not all stay in directories. */
+export async function confirmRemoval({ peer, signal }: OnPeer, name: string): Promise<true | undefined> {
+  if (!hasTerminal()) return undefined
+
+  const { loss } = await peer.folders.remove(name, { dryRun: true, signal })
+  if (loss === undefined) return undefined
+  if (await agrees(oneLine(`${loss}. Remove the folder?`), signal)) return true
+  throw new NodeError('CONFIRMATION_NEEDED', 'the folder was not removed')
 }
 
 /**

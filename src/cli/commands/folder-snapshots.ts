@@ -8,7 +8,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { massChangeText } from '../../peer/operations/folders/mass-change-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { futureFlag } from '../typed-flags.ts'
+import { lockFlag } from '../typed-flags.ts'
 import { shownTime } from './folder-versions.ts'
 
 export const registerFolderSnapshots: Register = (folder) => {
@@ -38,7 +38,7 @@ export const registerFolderSnapshots: Register = (folder) => {
         )
       }
 
-      const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
+      const lockMs = lockFlag(output, flags.lock)
       const taken = await peer.folders.snapshot(name, label, { lockMs, signal })
       await output.result(taken, snapshotLine(taken))
 

@@ -12,15 +12,16 @@ import { mountLine } from '../../peer/mounts/text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
-import { durationFlag } from '../typed-flags.ts'
+import { retentionFlag } from '../typed-flags.ts'
 import { folderNotes } from './count-notes.ts'
-import { keyAdvice, readerLines, registerFolderAccess } from './folder-access.ts'
+import { offerKit } from './first-kit.ts'
+import { readerLines, registerFolderAccess } from './folder-access.ts'
 import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.ts'
 import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
 import { convertingLines } from './folder-private.ts'
-import { confirmDownload, confirmNewFolder, sayHidden } from './folder-questions.ts'
+import { confirmDownload, confirmNewFolder, confirmRemoval, sayHidden } from './folder-questions.ts'
 import { leanFlag, readsText, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
@@ -100,7 +101,7 @@ const registerShare: Register = (folder) => {
       const { name, keep, lean } = flags as Flags
       await using peer = await context.runningPeer()
 
-      const keepMs = durationFlag(output, '--keep', keep)
+      const keepMs = retentionFlag(output, '--keep', keep)
       const options = { name, keepMs, lean, mode: modeOf(flags), private: flags.private as true | undefined, signal }
       const yes =
         flags.yes === true || (await confirmNewFolder({ peer, output, signal }, name ?? basename(resolve(path))))
@@ -110,7 +111,7 @@ const registerShare: Register = (folder) => {
 
       await output.result(shared, `${shared.name}  ${shared.path}`)
       if (shared.note) output.warn(oneLine(`warning: ${shared.note}`))
-      if (flags.private) output.say(keyAdvice(shared.name))
+      if (flags.private) await offerKit({ peer, output, signal }, shared.name)
       output.say(
         flags.private
           ? `to give another machine access: ${commands.folderGrant(shared.name, 'MACHINE')}`
@@ -159,7 +160,7 @@ const registerCreate: Register = (folder) => {
     flags: [keepFlag, privateFlag, yesFlag],
     examples: ['potluck folder create backups', 'potluck folder create team/scans --keep 90d'],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
-      const keepMs = durationFlag(output, '--keep', flags.keep)
+      const keepMs = retentionFlag(output, '--keep', flags.keep)
       const yes = flags.yes === true || (await confirmNewFolder({ peer, output, signal }, name))
       const created = await peer.folders.create(name, {
         keepMs,
@@ -170,7 +171,7 @@ const registerCreate: Register = (folder) => {
 
       await output.result(created, `${created.name}  created`)
       if (created.note) output.warn(oneLine(`warning: ${created.note}`))
-      if (flags.private) output.say(keyAdvice(created.name))
+      if (flags.private) await offerKit({ peer, output, signal }, created.name)
       output.say(`to add a file: ${commands.folderPut(created.name, 'FILE')}`)
     }),
   })
@@ -257,11 +258,14 @@ const registerCloseAndRemove: Register = (folder) => {
   define(folder, {
     name: 'rm',
     args: '<name>',
-    summary: 'stop sharing a folder on all machines; its files stay on disk',
+    summary: 'stop sharing a folder on all machines; only files in directories stay',
+    flags: [['--yes', 'confirm that files which are in no directory will be deleted']],
     examples: ['potluck folder rm photos'],
-    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
-      const ended = await peer.folders.remove(name, { signal })
-      await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
+    action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
+      const yes = flags.yes === true || (await confirmRemoval({ peer, output, signal }, name))
+      const ended = await peer.folders.remove(name, { yes, signal })
+      const fate = yes ? 'files that are in no directory will be deleted' : 'the files stay in its directories'
+      await output.result(ended, `${ended.name}  ended; ${fate}`)
 
       output.say('the machines free the space of its copies only after 7 days')
       output.say(`its links end, except those made with --as-it-is-now; '${commands.linkRm()}' ends those`)

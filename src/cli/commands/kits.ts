@@ -29,21 +29,7 @@ export const registerKits: Register = (parent) => {
     name: 'create',
     summary: 'print a page with one key for all private folders that this machine reads, now and later',
     examples: ['potluck kit create', 'potluck kit create | lpr'],
-    action: onPeer(async ({ peer, output, signal }) => {
-      const made = await peer.kits.create({ signal })
-      await output.result(made, pageOf(made, { isForPaper: !process.stdout.isTTY }))
-
-      output.say(
-        `no machine keeps this key: print it now, store it outside your house, and try it with '${commands.kitCheck()}'`,
-      )
-      if (made.folders.length === 0)
-        output.say('this machine has access to no private folder yet, and a recovery kit covers only private folders')
-      if (made.localOnly)
-        output.say(
-          `warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see '${commands.configRendezvous()}'`,
-        )
-      sayUnreached(output, made.unreached, 'cannot be used to restore with this kit')
-    }),
+    action: onPeer(printNewKit),
   })
 
   define(kit, {
@@ -83,6 +69,22 @@ export const registerKits: Register = (parent) => {
   })
 
   registerRestore(kit)
+}
+
+export async function printNewKit({ peer, output, signal }: OnPeer): Promise<void> {
+  const made = await peer.kits.create({ signal })
+  await output.result(made, pageOf(made, { isForPaper: !process.stdout.isTTY }))
+
+  output.say(
+    `no machine keeps this key: print it now, store it outside your house, and try it with '${commands.kitCheck()}'`,
+  )
+  if (made.folders.length === 0)
+    output.say('this machine has access to no private folder yet, and a recovery kit covers only private folders')
+  if (made.localOnly)
+    output.say(
+      `warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see '${commands.configRendezvous()}'`,
+    )
+  sayUnreached(output, made.unreached, 'cannot be used to restore with this kit')
 }
 
 const registerCheck: Register = (kit) =>

@@ -23,6 +23,7 @@ import { agrees, hasTerminal } from '../agree.ts'
 import type { Context } from '../context.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
+import { offerKitForShared } from './first-kit.ts'
 import { folderQuestions, offerGranted } from './folder-questions.ts'
 import { agreeToRendezvous, agreeToShare, sayJoined } from './join.ts'
 import { askForAnswers } from './setup-questions.ts'
@@ -117,6 +118,7 @@ async function apply(context: Context, answers: SetupOptions, { second = false }
     changed.push(...(await offerGranted({ peer, output, signal })))
   }
   for (const change of changed) output.say(oneLine(changeText(change)))
+  if (questions) await offerKitForShared({ peer, output, signal }, changed)
 
   return { home: home.path, second, ...applied }
 }

@@ -110,12 +110,23 @@ export class AllFolders implements AsyncDisposable {
   }
 
   async end(name: string, options: EndOptions = {}): Promise<void> {
+    const route = await this.#removable(name, options)
+    await route.folders.end(route.name, options)
+  }
+
+  /** Throws if `end` would be refused, so that nobody is asked to confirm it in vain. */
+  async requireRemovable(name: string, options: Abortable): Promise<void> {
+    const route = await this.#removable(name, options)
+    route.folders.guard.requireRight('removeFolder')
+  }
+
+  async #removable(name: string, options: Abortable) {
     const route = await this.#router.writable(name, options)
     const open = route.private ? undefined : this.plain.get(route.name)
     if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
 
     await route.folders.history.requireUnlocked(route.name, options)
-    await route.folders.end(route.name, options)
+    return route
   }
 
   readonly history: Pick<Folders['history'], 'purge' | 'evidence'> = {

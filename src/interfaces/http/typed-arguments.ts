@@ -1,7 +1,9 @@
 // Lets a request give durations, times and sizes as text, as on the command line: `"keepMs": "90 days"`.
+
 import type { Schema } from '../../api/schema.ts'
 import type { Direction } from '../../core/input/date.ts'
 import { parseMoment } from '../../core/input/moment.ts'
+import { requireClearRetention } from '../../core/input/retention.ts'
 import { normalizeValue } from '../../core/input/text.ts'
 import { durationWarning } from '../../core/input/warnings.ts'
 import { parseSize, parseTime } from '../../core/units.ts'
@@ -26,6 +28,7 @@ export function readQuantities(
     if (faultOf(field, text, name) === undefined) continue
 
     try {
+      if (field['x-retention']) requireClearRetention(text)
       const value = kind === 'size' ? parseSize(text) : readTime(text, kind as Direction | 'duration', nowMs)
       converted = { ...converted, [name]: value }
     } catch (cause) {

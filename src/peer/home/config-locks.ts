@@ -14,6 +14,7 @@ export interface LockConfig {
 export const lockKeys = {
   'lock.max': {
     atOnce: true,
+    isRetention: true,
     /** Five years of 366 days, so that any five-year lock fits. */
     fallback: 1_830 * dayMs,
     explain:

@@ -7,6 +7,7 @@ import { type LogLevel, logLevels } from '../../base/log.ts'
 import { storeLimits } from '../../content/store/limits.ts'
 import { parseEditedJson } from '../../core/input/edited-json.ts'
 import { isLabel } from '../../core/input/names.ts'
+import { requireClearRetention } from '../../core/input/retention.ts'
 import { similarNames } from '../../core/input/similar.ts'
 import { limits } from '../../core/limits.ts'
 import { exactSize, parseRate, parseSize } from '../../core/units.ts'
@@ -108,6 +109,8 @@ interface KeyDoc<T> {
   explain: string
   /** A running peer applies a change immediately. Other settings take effect at the next start. */
   atOnce?: true
+  /** It says how long data is kept, so `6m` and `90` are refused as input. */
+  isRetention?: true
   /** The allowed values, if they are a fixed set. */
   choices?: readonly string[]
   /** Formats the value as a user would type it. Omitted if it needs no formatting. */
@@ -369,7 +372,7 @@ export async function readSettings(home: Home): Promise<Partial<Config>> {
   if (typeof version === 'number' && version > fileVersion)
     throw new NodeError('HOME_INVALID', `${where} was written by a newer potluck; update potluck on this machine`)
 
-  const parsed = Object.entries(settings).map(([key, value]) => [key, parseSetting(key, value, where)])
+  const parsed = Object.entries(settings).map(([key, value]) => [key, parseStored(key, value, where)])
   return Object.fromEntries(parsed) as Partial<Config>
 }
 
@@ -468,6 +471,18 @@ export function unknownKeyAdvice(typed: string, spell = (key: string): string =>
 
 /** Parses one setting from text or JSON. Throws CONFIG_INVALID. */
 export function parseSetting(key: string, value: unknown, where = 'config'): Config[ConfigKey] {
+  requireKnownKey(key, where)
+
+  try {
+    if (configKeys[key].isRetention && typeof value === 'string') requireClearRetention(value)
+  } catch (error) {
+    throw new NodeError('CONFIG_INVALID', `${where}: '${key}': ${(error as Error).message}`)
+  }
+  return parseStored(key, value, where)
+}
+
+/** Also accepts what only earlier releases took as input, so that their files open. */
+function parseStored(key: string, value: unknown, where: string): Config[ConfigKey] {
   requireKnownKey(key, where)
 
   // Pasted text may contain other kinds of spaces, such as non-breaking ones.

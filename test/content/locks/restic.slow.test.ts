@@ -77,7 +77,7 @@ test('a locked backup is restored from one untouched holder alone', { skip }, as
   await ok(admin, 'folder', 'set', 'backups', '--keep', '0')
   await ok(admin, 'folder', 'purge', 'backups', '.')
   await ok(admin, 'config', 'copies', '1')
-  await ok(admin, 'folder', 'rm', 'backups')
+  await ok(admin, 'folder', 'rm', 'backups', '--yes')
   await eventually('the holder has heard of that', async () => (await ok(holder, 'folder', 'ls')).length === 0)
   await ok(admin, 'rotate', '--exclude', holder.peerId)
   await Promise.all([admin, other, holder].map((peer) => peer.end('SIGKILL')))

@@ -34,7 +34,7 @@ test('a revoked reader, a recovery key and a kit each bring back what was locked
   await folders.removeSnapshot('diary', 'kept')
   await folders.delete('diary', 'note.txt')
   await folders.purge('diary', 'note.txt')
-  await folders.remove('diary')
+  await folders.remove('diary', { yes: true })
   await laptop.peer.role(reader.id, 'storage')
   await Promise.all([laptop.stop(), friend.stop()])
 
@@ -125,7 +125,7 @@ test('a restore prefers what is locked to a folder that has taken the name', asy
   }
   await share('true', Date.now() + 86_400_000)
   await thief.peer.config('lock.max', '0')
-  await thief.peer.folders.remove('notes')
+  await thief.peer.folders.remove('notes', { yes: true })
   await share('forged')
   await nas.peer.folders.restore('notes', 0, { snapshot: 'kept', output: nas.at('by-label') })
   await nas.peer.folders.restore('notes', Date.now(), { output: nas.at('by-time') })

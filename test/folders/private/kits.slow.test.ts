@@ -60,7 +60,7 @@ describe('a kit', () => {
     await laptop.peer.folders.share(laptop.at('later'), { private: true })
     await laptop.peer.folders.create('empty', { private: true })
     await laptop.peer.folders.create('removed', { private: true })
-    await laptop.peer.folders.remove('removed')
+    await laptop.peer.folders.remove('removed', { yes: true })
     nas.write('own/b.txt', 'only for the NAS')
     await nas.peer.folders.share(nas.at('own'), { private: true })
     await Promise.all([proven(laptop, 'later', 4, 1), proven(laptop, 'diary', 4, 1), proven(nas, 'own', 4, 1)])

@@ -85,7 +85,7 @@ test('a hidden folder is not duplicated unasked, and a member gets it with a fur
   await assert.rejects(share('letters'), refusal('CONFIRMATION_NEEDED'))
   assert.deepEqual(await third.peer.folders.create('backups'), { name: 'backups' })
   assert.match((await folders.create('music')).note, /may have the same name/)
-  await first.peer.folders.remove('diary')
+  await first.peer.folders.remove('diary', { yes: true })
   assert.deepEqual(await folders.create('diary'), { name: 'diary' })
   await setUp(second, (await first.peer.invite({ folders: 'all' })).line)
   await has(second, 'photos/a', 'a photo')
@@ -101,7 +101,7 @@ test('the advice about a plain duplicate without an off-site copy names it by it
   await second.peer.folders.share(second.at('photos'), { yes: true })
   const advised = async () => /folder rm (plain-[\w-]+)/.exec(JSON.stringify((await first.peer.status()).findings))?.[1]
   await eventually('it is named', advised)
-  await first.peer.folders.remove(await advised())
+  await first.peer.folders.remove(await advised(), { yes: true })
   await eventually('the finding ends', async () => !(await advised()))
   assert.equal((await first.folder('photos')).private, true)
 })
@@ -120,7 +120,7 @@ for (const isPrivate of [false, true])
     const both = (await listOf(first)).filter(({ name }) => name === 'photos')
     const [real, stray] = [both.find(({ path }) => path).id, both.find(({ path }) => !path).id]
     for (const call of [
-      () => folders.remove('photos'),
+      () => folders.remove('photos', { yes: true }),
       () => folders.merge('photos', 'music'),
       () => folders.merge('music', './photos/'),
       () => folders.purge('photos', 'a'),
@@ -137,12 +137,12 @@ for (const isPrivate of [false, true])
     const advice = refusal('FOLDER_EXISTS', new RegExp(`folders.${isPrivate ? 'close' : 'remove'}\\("${stray}"`))
     await assert.rejects(second.peer.folders.open('photos', second.at('photos')), advice)
     if (!isPrivate) await assert.rejects(setUp(second), advice)
-    await folders.remove(stray)
+    await folders.remove(stray, { yes: true })
     await eventually('it is closed', async () => (await listOf(second)).every(({ path }) => !path))
     await second.peer.folders.open('photos', second.at('photos'))
     await Promise.all([has(first, 'photos/b', 'stray'), has(second, 'photos/a', 'a photo')])
     if (isPrivate) return
-    await folders.remove('photos')
+    await folders.remove('photos', { yes: true })
     await assert.rejects(first.peer.pinRestore('photos'), refusal('FOLDER_EXISTS'))
     for (const id of [real, stray]) await first.peer.pinRestore(id)
     await folders.merge(stray, 'music')
@@ -164,7 +164,7 @@ test('a name and its links stay with a plain folder when a private one of that n
   const both = (await listOf({ peer })).filter(({ name }) => name === 'photos')
   await peer.folders.makeDirectory(both.find((one) => one.private).id, 'private')
   assert.deepEqual(await Array.fromAsync(peer.folders.files('photos'), ({ name }) => name), ['plain'])
-  await peer.folders.remove(both.find((one) => !one.private).id)
+  await peer.folders.remove(both.find((one) => !one.private).id, { yes: true })
   await peer.links.step(t.signal)
   await assert.rejects(peer.links.shownBy(stray, {}), refusal('REF_NOT_FOUND'))
   await peer.folders.set('letters', { private: true, yes: true })

@@ -92,7 +92,7 @@ describe('storage machines', () => {
     for (const attempt of [
       () => folders.purge('diary', 'holiday'),
       () => folders.set('diary', { keepMs: 0 }),
-      () => folders.remove('diary'),
+      () => folders.remove('diary', { yes: true }),
     ])
       await assert.rejects(attempt, refusal('ROLE_REFUSED', /admin/))
     await anna.peer.folders.revoke('diary', 'ben')

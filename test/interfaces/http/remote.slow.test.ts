@@ -206,7 +206,7 @@ scenario('a plain folder can be read, but no folder is listed in the trash or re
     await peer.folders.put(name, 'file', contentOf(name))
     if (name === 'plain') assert.equal(await textOf(client.cat('plain/file')), name)
 
-    await peer.folders.remove(name)
+    await peer.folders.remove(name, { yes: true })
     await assert.rejects(client.pinRestore(name), { code: 'REF_NOT_FOUND' })
   }
 

@@ -51,7 +51,7 @@ test('a folder is made private after the page has said what that affects', { ski
   await page.getByText(/already seen it unencrypted/).waitFor()
   assert.deepEqual(await findingsOf(page), [])
   await page.getByRole('button', { name: 'Make it private' }).click()
-  await page.getByText(/^potluckkey1-/).waitFor()
+  await page.getByText(/^potluckkit1-/).waitFor()
   await page.getByText(/^Private, read by/).waitFor()
   await page.evaluate(() => location.assign('#/'))
   await page.getByText(/^Private · 0 files/).waitFor()

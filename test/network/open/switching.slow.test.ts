@@ -43,7 +43,7 @@ for (const kind of ['plain', 'private'])
     await peer.config('network', 'open')
     await writeTree(path('taxes'), { year: 'salary' })
     await peer.folders.share(path('taxes'), options)
-    await peer.folders.remove('taxes')
+    await peer.folders.remove('taxes', { yes: true })
     await peer.close()
 
     await assert.rejects(start('anna'), refusal)

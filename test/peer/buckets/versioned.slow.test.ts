@@ -169,7 +169,7 @@ test('a bucket that a key has deleted is restorable for its retention period, un
     await clientOf(home, 0, name).delete('x')
     await home.call(peer.served.run({}, (signal) => peer.served.remove(grant, name, { signal })))
   }
-  await home.call(home[1].peer.folders.remove('removed'))
+  await home.call(home[1].peer.folders.remove('removed', { yes: true }))
   await home.run(5 * minuteMs)
   for (const days of [10, 10]) await pass(home, days)
   for (const { peer } of home) await home.call(peer.gc())

@@ -29,7 +29,11 @@ test('Enter grants nothing, creates no duplicate, and makes a folder private for
   await run('friend', `join ${await run('first', 'invite --friend cabin')}`)
   await shell.leaveRunning('friend', 'potluck start', /is ready/)
   await run('friend', 'wait')
-  await talk('first', `${setup} --name first --share photos`, { 'Paste an invite': '', 'Make photos private?': '' })
+  await talk('first', `${setup} --name first --share photos`, {
+    'Paste an invite': '',
+    'Make photos private?': '',
+    'Show one now': 'n',
+  })
   assert.match(await run('first', 'folder ls'), /\(private\)/)
 
   const question = 'access to the private folder photos? [y/N]'

@@ -70,7 +70,7 @@ for (const isOld of [false, true]) {
       const visit = await link('docs/file')
       assert.equal(await visit(), 'minutes')
 
-      await step(peer.folders.remove('docs'))
+      await step(peer.folders.remove('docs', { yes: true }))
       await folder('docs', 'diagnosis', { private: is })
       assert.equal(await visit(), 'REF_NOT_FOUND')
 
@@ -85,7 +85,7 @@ for (const isOld of [false, true]) {
     const toFolder = await link('docs', other.peer)
     const toName = await link('news')
 
-    await step(peer.folders.remove('docs'))
+    await step(peer.folders.remove('docs', { yes: true }))
     await name('docs', 'diagnosis')
     await name('news', 'second')
     assert.deepEqual([await toFolder(), await toName()], ['REF_NOT_FOUND', 'second'])
@@ -113,12 +113,12 @@ for (const isOld of [false, true]) {
     }
     assert.deepEqual(await step(access()), { opens: true, lists: ['docs'], phone: ['docs'] })
 
-    await step(peer.folders.remove('docs'))
+    await step(peer.folders.remove('docs', { yes: true }))
     await folder('docs', 'diagnosis')
     assert.deepEqual(await step(access()), { opens: 'ROLE_REFUSED', lists: [], phone: [] })
     for (const { problem } of await step(Array.fromAsync(keys.list()))) assert.match(problem, /an earlier folder/)
 
-    await step(peer.folders.remove('docs'))
+    await step(peer.folders.remove('docs', { yes: true }))
     await step(peer.served.create(await step(keys.byId(id)), 'docs', {}))
     assert.deepEqual(await step(access()), { opens: true, lists: ['docs'], phone: [] })
   })
@@ -132,7 +132,7 @@ test('a link follows its folder past a longer name, out of the trash, and into a
   await name('docs/file', 'diagnosis')
   assert.equal(await visit(), 'minutes')
 
-  await step(peer.folders.remove('docs'))
+  await step(peer.folders.remove('docs', { yes: true }))
   await step(peer.pinRestore('docs'))
   assert.equal(await visit(), 'minutes')
 
@@ -163,7 +163,7 @@ for (const isPrivate of [false, true])
 
     const visitAroundRemoval = async () => {
       await visit()
-      await peer.folders.remove('docs')
+      await peer.folders.remove('docs', { yes: true })
       await assert.rejects(visit(), { code: 'REF_NOT_FOUND' })
     }
     await step(visitAroundRemoval())
@@ -185,7 +185,7 @@ test('a download through a link ends when its folder is removed, but not when it
     }
   }
 
-  await step(peer.folders.remove('removed'))
+  await step(peer.folders.remove('removed', { yes: true }))
   await step(peer.folders.set('converted', { private: true, yes: true }))
   assert.deepEqual(ended, ['removed', 'removed'])
 })

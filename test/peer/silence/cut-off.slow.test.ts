@@ -122,11 +122,11 @@ test('a pin or folder is not removed on the word of a part of the records', asyn
 
   machines.freeze(1, 2, 3)
   await assert.rejects(call(peer.pinRemove(cid)), unavailable)
-  await assert.rejects(call(peer.folders.remove('docs')), unavailable)
+  await assert.rejects(call(peer.folders.remove('docs', { yes: true })), unavailable)
 
   await machines.thaw()
   await call(peer.pinRemove(cid))
-  await call(peer.folders.remove('docs'))
+  await call(peer.folders.remove('docs', { yes: true }))
 })
 
 test('versions do not expire while a longer retention period may be out of reach', async () => {

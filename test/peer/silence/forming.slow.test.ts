@@ -49,7 +49,7 @@ test('a member that has met nobody claims nothing about its cluster, and works o
   assert.equal((await call(Array.fromAsync(peer.folders.status()))).length, 2)
   assert.equal((await call(Array.fromAsync(peer.folders.versions('files', 'a')))).length, 1)
   await call(peer.folders.create('mistake'))
-  await call(peer.folders.remove('mistake'))
+  await call(peer.folders.remove('mistake', { yes: true }))
 
   servers.introduce(servers)
   await servers.run(30_000)

@@ -10,9 +10,10 @@ import { Field, Option } from '../parts/fields.js'
 import { accessAdvice } from '../parts/hidden-folders.js'
 import { ask } from '../peer.js'
 import { counted, sentence, sizeText } from '../words.js'
-import { useHasStorage } from './folder-private.js'
+import { useHasStorage, useNames } from './folder-private.js'
 import { RecoveryKeyDialog } from './folder-readers.js'
 import { LeanOption, Selection } from './folder-selection.js'
+import { SpareKeyDialog } from './new-kit.js'
 
 /** @typedef {{ onDone: (name: string) => void, onClose: () => void }} Outcomes */
 /** @typedef {Awaited<ReturnType<import('../../../api/operations.ts').PeerFolders['recover']>>} Recovered */
@@ -57,7 +58,7 @@ function useDownloadConsent(onClose) {
 
 /**
  * Asks for a directory, and shares it. Up to three dialogs follow: a warning if a private folder that this machine
- * cannot read may have the same name, the consent to downloads, and a private folder's recovery key.
+ * cannot read may have the same name, the consent to downloads, and a private folder's kit or key.
  * @param {Outcomes} props
  */
 export function ShareDialog({ onDone, onClose }) {
@@ -70,9 +71,11 @@ export function ShareDialog({ onDone, onClose }) {
   const [warning, setWarning] = useState({ name: '', advice: '' })
   const [lean, setLean] = useState(false)
   const [sharedName, setSharedName] = useState('')
+  const names = useNames()
   const { question, attempt } = useDownloadConsent(onClose)
 
-  if (sharedName) return html`<${RecoveryKeyDialog} name=${sharedName} onClose=${() => onDone(sharedName)} />`
+  if (sharedName)
+    return html`<${SpareKeyDialog} name=${sharedName} names=${names} onClose=${() => onDone(sharedName)} />`
   if (question) return question
 
   const folderName = name.trim() || lastName(path ?? '')

@@ -9,7 +9,7 @@ import { Dialog } from '../parts/dialog.js'
 import { nameOf } from '../parts/members.js'
 import { ask } from '../peer.js'
 import { sentence } from '../words.js'
-import { RecoveryKeyDialog } from './folder-readers.js'
+import { SpareKeyDialog } from './new-kit.js'
 
 /** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
 /** @typedef {import('../../../api/folder-conversion.ts').Converted} Converted */
@@ -59,7 +59,7 @@ export function MakePrivateDialog({ name, onClose }) {
   const [isDone, setDone] = useState(false)
   const names = useNames()
 
-  if (isDone) return html`<${RecoveryKeyDialog} name=${name} onClose=${onClose} />`
+  if (isDone) return html`<${SpareKeyDialog} name=${name} names=${names} onClose=${onClose} />`
 
   const { readers = [], affected = [] } = value?.conversion ?? {}
   const convert = async () => {

@@ -5,13 +5,12 @@ import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Dialog } from '../parts/dialog.js'
-import { Option } from '../parts/fields.js'
 import { say } from '../parts/notice.js'
-import { QrCode } from '../parts/qr.js'
 import { ask } from '../peer.js'
 import { sentence } from '../words.js'
 import { useNames } from './folder-private.js'
 import { CheckKitDialog, RestoreKitDialog } from './kit-dialogs.js'
+import { NewKit } from './new-kit.js'
 
 /** @typedef {import('../../../api/kits.ts').KitInfo} KitInfo */
 /** @typedef {import('../../../api/kits.ts').KitCreated} KitCreated */
@@ -34,6 +33,7 @@ export function Kits() {
   const { value: kits = [], error, reload } = useAnswer('kit/ls')
   const [createdKit, setCreatedKit] = useState(/** @type {KitCreated | undefined} */ (undefined))
   const [dialog, show] = useState('')
+  const names = useNames()
 
   const create = async () => setCreatedKit(await ask('kit/create', { preview: true }))
   const close = () => {
@@ -42,7 +42,8 @@ export function Kits() {
     reload()
   }
 
-  if (createdKit) return html`<${NewKit} kit=${createdKit} onDone=${close} />`
+  if (createdKit)
+    return html`<header class="title"><h1>Print this kit now</h1></header><${NewKit} kit=${createdKit} names=${names} onDone=${close} />`
   return html`
     <header class="title">
       <h1>Recovery kits</h1>
@@ -93,42 +94,4 @@ function Row({ kit: { id, state, machine, maker, created, folders, unstored }, o
         <//>`
       }
     </li>`
-}
-
-/** @param {{ kit: KitCreated, onDone: () => void }} props */
-function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, unreached }, onDone }) {
-  const [isStored, setStored] = useState(false)
-  const names = useNames()
-
-  const confirmStored = async () => {
-    // The peer then counts the kit as printed, and stops warning that the folders cannot be recovered.
-    await ask('kit/confirm', { id })
-    onDone()
-  }
-  const keyFileUrl = `data:text/plain;charset=utf-8,${encodeURIComponent(`${key}\n`)}`
-
-  return html`
-    <header class="title"><h1>Print this kit now</h1></header>
-    <div class="form kit">
-      <p>No machine keeps this key, so <strong>it cannot be shown again</strong>. Store it outside your house.</p>
-      ${folders.length === 0 && html`<p class="banner care">This machine has no private folder yet. A kit restores only private folders.</p>`}
-      ${localOnly && html`<p class="banner care">No other machine has an address that is known to work from everywhere, so a restore may need the address of a machine with a copy.</p>`}
-      ${unreached.length > 0 && html`<p class="banner care">${names(unreached)} will accept this kit only after the next connection.</p>`}
-      <div class="buttons">
-        <button class="main" onClick=${() => print()}>Print</button>
-        <a class="button" download=${`potluck kit ${id}.txt`} href=${keyFileUrl}>Save as a file</a>
-      </div>
-      <section class="card form paper" aria-label="The page to print">
-        <h2>potluck recovery kit ${id}</h2>
-        <p>Made on ${machine ?? maker}, ${created.slice(0, 10)}. Whoever has it can read the private folders.</p>
-        <${QrCode} text=${key.toUpperCase()} label="QR code of the key" />
-        <p class="secret">${key}</p>
-        <p>
-          To restore, install potluck on any machine, run <code>potluck start --open</code> and choose “Restore from a kit”. The key up
-          to its period is enough if you also give the address of a machine that holds the folders.
-        </p>
-      </section>
-      <${Option} label="I have printed or stored this kit" checked=${isStored} onChange=${setStored} />
-      <div class="buttons"><${Act} disabled=${!isStored} run=${confirmStored}>Done<//></div>
-    </div>`
 }

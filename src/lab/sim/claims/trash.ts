@@ -12,7 +12,7 @@ export async function moveToTrash({ cluster, users }: World, claims: ClaimsWorkl
   if (claims.papers.at(-1)?.kind !== 'kit') return false
 
   const removing = users.call(peer, 'removes the folder', ({ folders }, options) =>
-    folders.remove(folder.name, options),
+    folders.remove(folder.name, { ...options, yes: true }),
   )
   const isRemoved = await cluster.time.until(removing, 600_000)
 
@@ -24,7 +24,7 @@ export async function moveToTrash({ cluster, users }: World, claims: ClaimsWorkl
 export async function trashAndRestore({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<void> {
   const roundTrip = users.run(peer, 'removes the folder and restores it from the trash', async ({ peer: local }) => {
     claims.used.add('trash')
-    await local.folders.remove(folder.name)
+    await local.folders.remove(folder.name, { yes: true })
     await local.pinRestore(folder.name)
   })
   await cluster.time.until(roundTrip, 600_000)

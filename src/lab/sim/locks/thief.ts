@@ -89,7 +89,8 @@ function attacksOf(
         ...pin,
         group: { ...pin.group, placement: { ...pin.group.placement, stamp: forgedCounter, copies: 1 } },
       })),
-    'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(folderName, options)),
+    'removes the folder': (program) =>
+      program.call(({ folders }, options) => folders.remove(folderName, { ...options, yes: true })),
     'empties the groups': () =>
       forge((pin) => ({ ...pin, cid: `${emptyRoot}`, group: { ...pin.group, revision: forgedCounter, blocks: 0 } })),
     'unpins the groups': () => forge((pin) => withoutRequests(pin, everyRequest, endedAtMs)),

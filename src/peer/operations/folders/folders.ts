@@ -33,6 +33,7 @@ import { folderLocks } from './lock-list.ts'
 import { folderMerge } from './merge.ts'
 import type { FolderMethodDeps } from './method-deps.ts'
 import { folderReads } from './reads.ts'
+import { folderRemove } from './removal.ts'
 import { folderSet } from './settings.ts'
 import { folderCreate, folderOpen, folderShare, type PlaceDeps, requireOutside } from './share.ts'
 import { folderSnapshots } from './snapshots.ts'
@@ -80,20 +81,6 @@ export async function checkedPlace(deps: PlaceDeps, path: string): Promise<strin
   await requireOutside(deps, real)
 
   return real
-}
-
-function folderRemove(deps: FolderMethodDeps): PeerFolders['remove'] {
-  const { operations, needFolders } = deps
-
-  return (name, options = {}) =>
-    operations.run(options, async (signal) => {
-      await needFolders().requireUnambiguous(name, { signal })
-      const openFolder = needFolders().get(name)
-      if (openFolder) deps.mounts().requireNone(openFolder)
-
-      await needFolders().end(name, { signal })
-      return { name }
-    })
 }
 
 function folderClose(deps: FolderMethodDeps): PeerFolders['close'] {

@@ -74,7 +74,7 @@ test('a removed private folder needs no key', async () => {
   using world = await worldOf([{ role: 'whole' }, {}], { isPrivate: true })
   await world.call(world[0].program.put('photo', fileOf('photo').bytes))
   await world.pass()
-  await world.call(world[0].program.peer.folders.remove(poolFolder.name))
+  await world.call(world[0].program.peer.folders.remove(poolFolder.name, { yes: true }))
   await world.pass()
   for (const machine of world) assert.deepEqual((await statusOf(world, machine)).findings, [])
 })

@@ -79,7 +79,7 @@ test('a recovery key counts as printed only once the user confirms storing it', 
   const { page } = await viewer.look()
   await page.evaluate(() => location.assign('#/home/private/docs'))
   await page.getByRole('button', { name: 'Make it private' }).click()
-  const stored = page.getByLabel('I have stored the key')
+  const stored = page.getByLabel('I have printed or stored this kit')
   await stored.waitFor()
   assert.equal(await severity(), 'loss')
   await stored.check()

@@ -205,7 +205,7 @@ test('an upload link needs its password, and ends with `link rm` or with its fol
   assert.equal((await nas.cat('drop/a')).toString(), 'a')
   await nas.peer.links.remove(locked)
   assert.equal((await put(locked, 'b', 'b'))[0], 404)
-  await nas.peer.folders.remove('drop')
+  await nas.peer.folders.remove('drop', { yes: true })
   await nas.peer.folders.create('drop')
   assert.equal((await put(open, 'b', 'b'))[0], 410)
   const closed = (await Array.fromAsync(nas.peer.links.list())).filter(({ upload }) => upload?.closed)

@@ -51,7 +51,7 @@ test('a restore names the folders in the trash, and brings them back if asked', 
   await nas.peer.folders.key('docs')
   assert.deepEqual(await wayBack(nas), ['loss', 'unprinted'], 'the key of one folder does not open another')
   const { key } = await nas.peer.kits.create()
-  await nas.peer.folders.remove('taxes')
+  await nas.peer.folders.remove('taxes', { yes: true })
   await settle(cluster)
   await nas.stop()
   const fresh = await cluster.start('fresh')

@@ -92,7 +92,7 @@ test('the only reader of a private folder cannot leave, join another cluster, be
   await eventually('ben is away', async () => (await memberAt(ann, ben.id)).liveness === 'dead')
   await assert.rejects(ann.peer.forget(ben.id), refusal(/only reader.*'acceptLoss'/))
   await ann.peer.forget(ben.id, { acceptLoss: true })
-  await other.peer.folders.remove('diary')
+  await other.peer.folders.remove('diary', { yes: true })
   await other.peer.join((await ann.peer.invite()).line)
 })
 

@@ -1,0 +1,39 @@
+// Removing a folder needs a confirmation unless every file is known to stay in a directory.
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { idOf, invited, temporary } from '../interfaces/library/peers.ts'
+import { until } from '../twins/until.ts'
+
+const lossAt = async (peer) => (await peer.folders.remove('photos', { dryRun: true })).loss
+
+for (const isPrivate of [false, true]) {
+  test(`the files of a ${isPrivate ? 'private' : 'plain'} folder count only where they are known to be`, async () => {
+    await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-removal-'))
+    const path = join(directory.path, 'photos')
+    for (const year of ['2019', '2026']) {
+      await mkdir(join(path, year), { recursive: true })
+      await writeFile(join(path, year, 'photo'), year)
+    }
+    await using laptop = await temporary({ name: 'laptop' })
+    await using nas = await invited(laptop)
+
+    await laptop.folders.share(path, { private: isPrivate })
+    if (isPrivate) await laptop.folders.grant('photos', idOf(nas))
+    await laptop.wait()
+    assert.equal(await lossAt(laptop), undefined)
+    await until('the other machine relies on that directory', async () => (await lossAt(nas)) === undefined)
+
+    await laptop.folders.select('photos', { only: ['2026'] })
+    await until('the deselected file is gone', () => !existsSync(join(path, '2019/photo')))
+    assert.match(await lossAt(laptop), /^1 file of photos that no machine has in a directory/)
+    await until('the other machine doubts', async () => /^2 files .* on laptop/.test(await lossAt(nas)))
+
+    for (const peer of [laptop, nas])
+      await assert.rejects(peer.folders.remove('photos'), { code: 'CONFIRMATION_NEEDED' })
+    await laptop.folders.remove('photos', { yes: true })
+  })
+}
