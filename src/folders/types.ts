@@ -373,6 +373,10 @@ export interface FolderDisk extends AsyncDisposable {
   revert?(options?: Choice): Promise<Reverted>
   /** True if the path exists in the directory, or if that cannot be determined. */
   has?(path: string): Promise<boolean>
+  /** True if an ignore rule keeps the path from being written here. */
+  ignores?(path: string, isFolder: boolean): boolean
+  /** True if the disk refuses the length of the path, or of a name in it. */
+  isTooLong?(path: string): Promise<boolean>
   /** True if the directory is the one that has been synchronized. */
   hasRoot?(): Promise<boolean>
   /** True if the folder's directory has been deleted, and is not merely on an unmounted disk. */

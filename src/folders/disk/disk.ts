@@ -359,6 +359,8 @@ export class Disk implements FolderDisk {
   readonly whyUnwritten = (path: string): string | undefined => this.#puller.whyUnwritten(path)
 
   readonly has = (path: string): Promise<boolean> => this.#root.has(path)
+  readonly isTooLong = (path: string): Promise<boolean> => this.#root.isTooLong(path)
+  readonly ignores = (path: string, isFolder: boolean): boolean => this.#exclusions.matchesRule(path, isFolder)
 
   wasRemoved(): Promise<boolean> {
     return this.#root.wasRemoved()

@@ -52,7 +52,13 @@ export async function checkAndList(request: Transfer, source: Resource, target: 
   if (isMove) requireUnlocked(call, source, 'name')
   requireTarget(request, target)
 
+  const requireArrival = ({ path, entry }: TransferEntry): Promise<void> => {
+    const arriving = { names: [...target.names, ...path], isFolder: entry.item.type === 'folder' }
+    return target.folder.uploadCheck.require(arriving, { signal: call.signal })
+  }
+
   const entries: TransferEntry[] = [{ path: [], entry: top }]
+  await requireArrival(entries[0]!)
   if (!isDeep) return entries
   if ((top.below?.items ?? 0) > davLimits.transferItemsMax)
     throw new Refusal(507, `at most ${davLimits.transferItemsMax} entries can be copied or moved in one request`)
@@ -67,6 +73,11 @@ export async function checkAndList(request: Transfer, source: Resource, target: 
       requireOutsideRules([...path, child.name])
       entries.push({ path: [...path, child.name], entry: child })
     }
+  }
+
+  // Within a folder, a directory takes along the ignored files that were shared before their rule.
+  if (source.folder.options.id !== target.folder.options.id) {
+    for (const entry of entries) await requireArrival(entry)
   }
 
   return entries

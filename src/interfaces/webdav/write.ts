@@ -80,6 +80,7 @@ export async function store(call: DavCall, resource: Resource, item: Item): Prom
 async function requireWritable(call: DavCall, resource: Resource): Promise<void> {
   if (resource.entry?.item.type === 'folder') throw new Refusal(405, 'this is a directory', { headers: { allow } })
   requireCreatable(resource)
+  await resource.folder.uploadCheck.require({ names: resource.names }, { signal: call.signal })
   await requireConditions(call, resource)
   requireUnlocked(call, resource, resource.entry ? 'content' : 'name')
 }
@@ -121,6 +122,7 @@ export async function mkcol(call: DavCall): Promise<void> {
   await call.change(async (resource) => {
     if (resource.entry) throw existsRefusal
     requireCreatable(resource)
+    await resource.folder.uploadCheck.require({ names: resource.names, isFolder: true }, { signal: call.signal })
     await requireConditions(call, resource)
     requireUnlocked(call, resource, 'name')
 

@@ -15,7 +15,6 @@ import { isName } from '../../content/records/names.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { givenSize } from '../../core/units.ts'
-import { isNeverShared } from '../../folders/ignore/left-out.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import { markOf, newMark } from '../../folders/map/item-marks.ts'
 import { uploadModes } from '../../folders/map/upload-conflicts.ts'
@@ -241,15 +240,20 @@ export class Receiving {
     return sizeBytes
   }
 
-  /** Throws NAME_INVALID for a path that the folder cannot have, or that it ignores, so that no disk would get it. */
+  /** Throws NAME_INVALID for a path that the folder cannot have, or that would not reach its directory. */
   async #requireShared(folder: OpenFolder, names: string[], upload: Upload, signal: AbortSignal): Promise<void> {
     const path = newPath(names.join('/')).join('/')
+    // The original errors quote the link's directory, which a sender must not learn.
+    const refusal = new FilesError('NAME_INVALID', 'the folder of this link does not take this name')
+
+    await folder.uploadCheck.require({ names, isFolder: upload.isDirectory }, { signal }).catch((error: unknown) => {
+      throw codeOf(error) === 'NAME_INVALID' ? refusal : error
+    })
+
+    // A paused directory has its rules only in the view.
     const view = await this.#viewOf(folder.options.name, folder, signal)
     const unstorable = await folder.state.admitPaths([path], { signal })
-
-    // The errors of `admitPaths` quote the link's directory, which a sender must not learn.
-    if (isNeverShared(path) || view.ignores(path, upload.isDirectory) || unstorable.size > 0)
-      throw new FilesError('NAME_INVALID', 'the folder of this link does not take this name')
+    if (view.ignores(path, upload.isDirectory) || unstorable.size > 0) throw refusal
   }
 
   /** The keys in `#counted` of an upload's directories that its link has not counted yet. */

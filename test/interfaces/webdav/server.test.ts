@@ -209,6 +209,20 @@ test('names stay text, and are found in either Unicode form', async () => {
   assert.equal(await dav.status('PUT', `/f/${'x'.repeat(256)}`), 400)
 })
 
+test('nothing is put, copied or moved to an ignored path', async () => {
+  await peer.folders.create('picky')
+  await putDirectly('picky', '.potluckignore', '*.mov\ncache/\n')
+  await putDirectly('picky', 'upload.part', 'film')
+  await putDirectly('f', 'films/clip.mov', 'film')
+  const move = (from, to) => dav.status('MOVE', from, { destination: to })
+
+  assert.equal(await dav.status('PUT', '/picky/clip.mov', {}, 'film'), 400)
+  assert.equal(await dav.status('MKCOL', '/picky/cache'), 400)
+  assert.equal(await move('/picky/upload.part', '/picky/clip.mov'), 400)
+  assert.equal(await move('/f/films', '/picky/films'), 400)
+  assert.equal(await text('/f/films/clip.mov'), 'film')
+})
+
 test('a directory outlives its last entry', async () => {
   for (const [method, destination] of [
     ['DELETE', ''],

@@ -6,15 +6,19 @@
 
 import { dirname, join, sep } from 'node:path'
 import * as syncAdvice from '../../../advice/sync.ts'
-import { sentenceOf } from '../../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { joinNormalized } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
+import { longNamesIn } from '../../map/names.ts'
 import type { FileIndex } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { Recognizer } from './recognizer.ts'
 import type { FileStat, UserFiles } from './user-files.ts'
 
 export const silentText = (path: string): string => `the disk of '${path}' does not answer`
+
+/** The longest path on macOS. */
+const shortestPathLimitBytes = 1_024
 
 export class Root {
   /** Absolute, with symbolic links resolved. */
@@ -46,6 +50,19 @@ export class Root {
   /** True if the path exists or cannot be checked. */
   has(path: string): Promise<boolean> {
     return this.#files.stat(this.at(path)).then(Boolean, () => true)
+  }
+
+  /** True if the disk refuses the length of a path. Only one that some disks refuse costs a call. */
+  async isTooLong(path: string): Promise<boolean> {
+    // Each name is tried at the top, because a lookup ends at the first directory that does not exist.
+    const doubtful = longNamesIn(path)
+    if (Buffer.byteLength(this.at(path)) >= shortestPathLimitBytes) doubtful.push(path)
+
+    for (const tried of doubtful) {
+      const statOrCode = await this.#files.stat(this.at(tried)).catch(codeOf)
+      if (statOrCode === 'NAME_INVALID') return true
+    }
+    return false
   }
 
   /** Throws FOLDER_PAUSED, with the reason, if the root is missing or is a different directory. */

@@ -126,6 +126,7 @@ function folderMakeDirectory(deps: FolderFilesDeps, listings: ListingCache): Met
       if (occupant) throw existsAlready([...above, occupant.name])
 
       const names = [...above, given.at(-1)!]
+      await folder.uploadCheck.require({ names, isFolder: true }, changeOptions)
       await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], changeOptions)
       return { name, file: names.join('/') }
     })

@@ -225,6 +225,7 @@ async function putFile(
   folderBeforeUpload.requireRunning()
   if (wait !== undefined) await requireReachable(folderBeforeUpload, wait, { signal })
   await requireFileOrNothing(folderBeforeUpload, names)
+  await folderBeforeUpload.uploadCheck.require({ names }, { signal })
 
   const { store } = folderBeforeUpload
   using lease = store.lease('put into a folder', { isHeldNext: true })
@@ -240,8 +241,10 @@ async function putFile(
 
   const mtimeMs = fileTimeOf(modifiedMs ?? clock.nowMs())
   await folders.write(name, signal, async (folder) => {
-    // Check again: a directory may have been created at this path during the upload.
+    // Check again: a directory or an ignore rule may have been created for this path during the upload.
     const replaced = await requireFileOrNothing(writable(folder), names)
+    await folder.uploadCheck.require({ names }, { signal })
+
     const mode = modeAfter(replaced)
     await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
   })

@@ -70,6 +70,7 @@ class ResumableUploads {
   async check(name: string, claim: Claim, signal: AbortSignal): Promise<{ offset: number }> {
     const folder = await this.#open(name, signal)
     await folder.catchUp(signal)
+    await folder.uploadCheck.require(claim, { signal })
 
     const { contents } = await new Targets(folder, this.#listings).directory(claim.names.slice(0, -1))
     const isListed = contents.namesWith(claim.cid).length > 0
@@ -177,6 +178,7 @@ class UploadBatch implements AsyncDisposable {
     const arrival = { name: claim.names.at(-1)!, cid: claim.cid, anyName: file.anyName, replace }
     const { name, outcome } = placeArrival(contents, arrival)
     const names = [...above, name]
+    await this.#folder.uploadCheck.require({ names }, { signal: this.#deps.signal })
 
     if (outcome === 'skipped') {
       await this.#skip(claim)

@@ -1,0 +1,46 @@
+// An upload that would not reach the folder's directory is refused, on a member with the directory and on one without.
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { after, test } from 'node:test'
+import { Block, codecs } from '../../src/core/block.ts'
+import { client } from '../peer/buckets/buckets.ts'
+import { clusterOf } from '../twins/cluster.ts'
+
+const machines = await clusterOf([{}, {}])
+after(() => machines[Symbol.asyncDispose]())
+const [desk, server] = machines
+desk.writeAll('photos', { '.potluckignore': '*.mov\n', 'raw/.potluckignore': '*.dng\n' })
+await desk.peer.folders.share(desk.at('photos'))
+await desk.peer.wait()
+await server.peer.wait()
+
+const bytes = Buffer.from('content')
+const cid = `${Block.of(codecs.raw, bytes).cid}`
+const refused = { code: 'NAME_INVALID' }
+const ignoredPaths = ['clip.mov', 'raw/a.dng', '.stignore']
+// The disks of other systems count characters.
+const longPaths = process.platform === 'linux' ? ['\u0436'.repeat(148), `new/${'\u0436'.repeat(148)}/a`] : []
+
+test('folder put and resumable uploads refuse ignored paths and long names', async () => {
+  for (const { peer } of machines) {
+    for (const file of [...ignoredPaths, ...longPaths]) {
+      await assert.rejects(peer.folders.put('photos', file, Readable.from([bytes])), refused, file)
+      await assert.rejects(peer.folders.uploadCheck('photos', file, cid, bytes.length), refused, file)
+
+      await peer.folders.uploadWrite('photos', file, cid, bytes.length, 0, Readable.from([bytes]))
+      const { results } = await peer.folders.uploadFinish('photos', [{ file, cid, size: bytes.length }])
+      assert.equal(results[0].failed?.code, 'NAME_INVALID', file)
+    }
+  }
+
+  await server.peer.folders.put('photos', 'a.dng', Readable.from([bytes]))
+  await desk.peer.folders.put('photos', 'Thumbs.db', Readable.from([bytes]))
+})
+
+test('a bucket refuses such keys only if it has a directory', async () => {
+  for (const machine of machines) await assert.rejects(client(machine, 'photos').put('clip.mov', bytes), refused)
+
+  await server.peer.folders.create('backup')
+  await server.peer.folders.put('backup', '.potluckignore', Readable.from([Buffer.from('*.mov')]))
+  for (const key of [...ignoredPaths, ...longPaths]) await client(server, 'backup').put(key, bytes)
+})
