@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
+import { systemClock } from '../../src/base/clock.ts'
 import { Block, codecs } from '../../src/core/block.ts'
+import { openGateway } from '../../src/interfaces/gateway/server.ts'
 import { client } from '../peer/buckets/buckets.ts'
 import { clusterOf } from '../twins/cluster.ts'
 
@@ -43,4 +45,18 @@ test('a bucket refuses such keys only if it has a directory', async () => {
   await server.peer.folders.create('backup')
   await server.peer.folders.put('backup', '.potluckignore', Readable.from([Buffer.from('*.mov')]))
   for (const key of [...ignoredPaths, ...longPaths]) await client(server, 'backup').put(key, bytes)
+})
+
+test('a link refuses them too, without naming its directory', async () => {
+  const { reading, routing, links, thumbnails, opening } = desk.peer
+  const listener = { host: '127.0.0.1', port: 0, network: 'private', token: 'token' }
+  await using gateway = await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, listener)
+  opening.servedAt(gateway.address)
+  const { url } = await links.create('photos/inbox', { upload: true })
+
+  for (const path of ['clip.mov', ...longPaths]) {
+    const response = await fetch(`${url}/${path}`, { method: 'PUT', body: bytes, headers: { connection: 'close' } })
+    assert.equal(response.status, 422, path)
+    assert.doesNotMatch(await response.text(), /inbox/)
+  }
 })

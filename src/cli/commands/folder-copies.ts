@@ -46,7 +46,8 @@ function replicationLines(replication: Replication): string[] {
   const proven = copies > wanted ? copies : `${copies} of ${wanted}`
   const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are offline` : ''
   const limit = copiesWithAway < wanted ? '; no other member can store one' : ''
-  const remark = state === 'safe' && !why ? limit : `; ${state}${reason}`
+  const word = state === 'safe' && copiesWithAway < 2 ? 'no more are wanted' : state
+  const remark = state === 'safe' && !why ? limit : `; ${word}${reason}`
 
   return [`copies: ${proven} proven${away}${remark}`, ...lostLines(lost)]
 }

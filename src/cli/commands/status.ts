@@ -86,7 +86,7 @@ export function shortText(status: Status, { isTerminal = false } = {}): string {
   if (!running) return [`${formatSize(store.bytes)} are stored in ${status.home}`, ...mounts, notRunning].join('\n')
 
   const lines: string[] = []
-  if (safety) lines.push(`${verdictWord(safety)}: ${safety.message}`)
+  if (safety) lines.push(`${verdictWord(safety, status)}: ${safety.message}`)
   if (safety?.mend) lines.push(`  ${safety.mend}`)
 
   if (status.problems && troubles.length > 0) lines.push(troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:')
@@ -187,10 +187,12 @@ function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'
   return lines.map(oneLine)
 }
 
-function verdictWord({ ok, copying, unknown }: CheckResult): string {
+function verdictWord({ ok, copying, unknown }: CheckResult, { findings = [] }: Status): string {
   if (!ok) return unknown ? 'NOT KNOWN' : 'NOT SAFE'
   if (unknown) return 'not known yet'
-  return copying ? 'not yet safe' : 'safe'
+  if (copying) return 'not yet safe'
+
+  return findings.some(({ cause }) => cause === 'oneCopy') ? 'one copy' : 'safe'
 }
 
 /** The output for `--verbose`. */

@@ -73,6 +73,7 @@ const findingWords = (folder) => ({
     `No up-to-date off-site copy of ${folder} yet`,
     'The machine in the other house must be online to get it.',
   ],
+  oneCopy: [`Only one copy of ${folder}`, `${oneDisk} The number of copies is set to 1.`],
   revoked: [`This machine has lost its access to ${folder}`, 'Changes made here stay on this disk.'],
   versions: [`Some earlier versions in ${folder} cannot be read`, ''],
   paused: [`Syncing of ${folder} is paused`, 'Changes made here get no copies meanwhile.'],

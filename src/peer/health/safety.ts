@@ -24,6 +24,8 @@ export interface SafetyFacts {
   revoked?: readonly string[]
   mounts?: readonly MountInfo[]
   isStorage?: boolean
+  /** A known pin has only the one copy that it asks for, or that is the default and no open folder shows more. */
+  hasSingleCopies?: boolean
   /** All other members are storage machines. */
   isOnlyReader?: boolean
   /** All content with too few copies is in private folders that are not open here. */

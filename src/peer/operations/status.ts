@@ -76,7 +76,12 @@ async function onlineStatus(
 
   const { verdictFields, troubles } = verdictOf(online, safetyFacts, problems)
 
-  const away = members.filter(({ liveness }) => liveness !== 'alive')
+  // After a start, members count as alive until they miss a probe. With none connected, nothing shows that they are.
+  const others = members.filter(({ peer }) => peer !== host.network.self)
+  const isAnyConnected = others.some((member) => connected.some(({ peer }) => peer === member.peer))
+  const away = others.filter(
+    ({ liveness, latencyMs }) => liveness !== 'alive' || (!isAnyConnected && latencyMs === undefined),
+  )
   const isLeaving = components.members.member(host.network.self)?.state === 'leaving'
   const lost = lostContent(safetyFacts)
   const locked = lockedHere(components)

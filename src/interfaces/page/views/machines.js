@@ -1,5 +1,7 @@
 // The list of the cluster's machines with their state and space. It opens the dialogs that add and remove machines.
+
 import { html } from 'htm/preact'
+import { isUnheard } from '../assurance.js'
 import { useLive, useNow } from '../live.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
@@ -89,6 +91,7 @@ function stateOf(member, members, problems) {
   if (ownProblems.some(({ kind }) => kind === 'absent')) return ['ill', 'Offline too long']
   if (member.trouble || ownProblems.length > 0) return ['ill', 'Needs attention']
   if (member.state === 'leaving') return ['busy', 'Leaving']
+  if (isUnheard(member)) return ['busy', 'Checking']
   if (!isAway(member)) return ['well', 'Online']
   return [isMissed(member, members) ? 'care' : 'calm', 'Offline']
 }

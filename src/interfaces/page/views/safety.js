@@ -1,6 +1,8 @@
 // The top of Home: the problems if there are any, and otherwise whether everything is safe.
 // headlines.js has the words for problems; this view adds which machines are offline.
+
 import { html } from 'htm/preact'
+import { isUnheard, safeTitle } from '../assurance.js'
 import { headlinesOf } from '../headlines.js'
 import { useNow } from '../live.js'
 import { Act } from '../parts/act.js'
@@ -10,7 +12,7 @@ import { isAway, nameOf } from '../parts/members.js'
 import { isAlone, isMissed, seenText } from '../parts/presence.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
-import { agoText, counted, sizeText } from '../words.js'
+import { agoText, sizeText } from '../words.js'
 
 /** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
 /** @typedef {import('../../../api/folders.ts').FolderInfo} FolderInfo */
@@ -20,32 +22,40 @@ import { agoText, counted, sizeText } from '../words.js'
 const seals = { new: 'plus', ill: 'alert', care: 'clock', calm: 'moon', busy: 'arrows', well: 'check' }
 
 /** @param {Props} props */
-function moodOf({ status: { safety, problems = [] }, members, isNew }) {
+function moodOf({ status, members, folders, isNew }) {
+  const { safety, problems = [] } = status
   if (problems.length > 0 || safety?.ok === false) return 'ill'
   if (isNew) return 'new'
   if (members.some((member) => isMissed(member, members))) return 'care'
-  if (!safety?.copying) return 'well'
-  return isAlone(members) ? 'calm' : 'busy'
+  if (safety?.copying) return isAlone(members) ? 'calm' : 'busy'
+
+  return !safety || safeTitle(status, folders, { hasNotes: false }) ? 'well' : 'care'
 }
 
 /**
- * The headline if nothing is urgent. It says "safe" only if the peer's verdict does.
+ * The headline if nothing is urgent.
  * @param {Props} props
- * @param {boolean} hasNotes
+ * @param {import('../headlines.js').Headline[]} notes
  * @returns {import('../headlines.js').Headline}
  */
-function calmHeadline({ status: { safety }, members, folders, isNew }, hasNotes) {
+function calmHeadline({ status, members, folders, isNew }, notes) {
+  const { safety, findings = [] } = status
   if (isNew) return { title: 'Welcome to potluck', advice: 'Nothing is stored here yet.' }
   if (!safety) return { title: 'This machine keeps no copies for others' }
-  if (!safety.ok || safety.copying) return { title: 'Your copies are not proven', source: safety }
 
-  const advice = members.some(isAway) ? 'This counts the copies on machines that are offline.' : ''
-  if (hasNotes) return { title: 'Your files are safe, with exceptions', advice }
+  const title = safeTitle(status, folders, { hasNotes: notes.length > 0 })
+  if (title)
+    return { title, advice: members.some(isAway) ? 'This counts the copies on machines that are offline.' : '' }
 
-  // Leave out folders with 0 copies, so that an empty folder does not lower the minimum.
-  const copies = folders.map(({ replication }) => replication?.copiesWithAway ?? 0).filter((count) => count > 0)
-  const where = copies.length > 0 ? ` on ${counted(Math.min(...copies), 'machine')}` : ''
-  return { title: folders.length > 0 ? `Your files are safe${where}` : 'All stored data is safe', advice }
+  const single = findings.find(({ cause }) => cause === 'oneCopy')
+  const singleNote = single && notes.find(({ source }) => source === single)
+  if (singleNote) return singleNote
+
+  // A good verdict is older than the folders' counts, so its message is not shown.
+  const isOutdated = safety.ok && !safety.copying
+  return isOutdated
+    ? { title: 'Checking your copies', advice: '' }
+    : { title: 'Your copies are not proven', source: safety }
 }
 
 /** @param {Props} props */
@@ -59,8 +69,8 @@ export function Safety(props) {
   const keepsOnlyCopies = folders.length === 0 && heldBytes > 0
 
   const { urgent, notes } = headlinesOf(isNew ? { problems: status.problems ?? [] } : status, viewer)
-  const first = urgent[0] ?? calmHeadline(props, notes.length > 0)
-  const others = [...urgent.slice(1), ...notes]
+  const first = urgent[0] ?? calmHeadline(props, notes)
+  const others = [...urgent, ...notes].filter((headline) => headline !== first)
 
   // Forgetting an absent machine is the last resort, so that button is not highlighted.
   const highlightsButton = mood === 'ill' && status.problems?.[0]?.kind !== 'absent'
@@ -114,6 +124,7 @@ function machinesText(members, folders, now) {
   const away = members.filter(isAway).sort((a, b) => Number(isMissed(b, members)) - Number(isMissed(a, members)))
   if (away.length > 0) return offlineText(away, members.length, now)
   if (members.length === 0) return ''
+  if (members.some(isUnheard)) return 'Checking which machines are online.'
 
   // Mention the latest change, so that the user can see that syncing works.
   const latestChanges = folders.flatMap(({ changes }) => changes.slice(0, 1))

@@ -58,6 +58,7 @@ export const causes = {
   awaited: ['pending', 'files', 'machine'], // A machine with the folder is expected back.
   pinsCopying: ['pending', 'pins', 'machine'], // Some pins are being copied.
   offSitePending: ['pending', 'files', 'zone'], // An off-site copy is not complete yet.
+  oneCopy: ['note', 'files', 'machine'], // A folder or some pins have one copy, and no more are wanted.
   revoked: ['note', 'changes', 'machine'], // This machine has lost its access to a folder.
   versions: ['note', 'versions', 'none'], // Some earlier versions cannot be read.
   paused: ['note', 'changes', 'machine'], // A folder is paused here.

@@ -130,6 +130,10 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
 
   pinsCopying: () => 'some pins or folders are being copied',
   offSitePending: ({ lack }) => lack.message,
+  oneCopy: ({ folder }) =>
+    folder === undefined
+      ? "content for which 'copies' is 1 would be lost with one disk"
+      : `the folder ${folder} has only one copy, because 'copies' is 1, and would be lost with one disk`,
   revoked: ({ folder }) => `changes to ${folder} stay on this disk, since this machine has lost its access`,
   versions: ({ folder }) => `some earlier versions in ${folder} cannot be read`,
   paused: ({ folder }) => `${folder} is paused here`,

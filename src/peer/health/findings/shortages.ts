@@ -10,6 +10,7 @@ export function* folderShortages(facts: SafetyFacts): Generator<Finding> {
   for (const copies of facts.folders) {
     const cause = causeOf(copies, facts)
     if (cause) yield { cause, folder: copies.name, copies }
+    else if (copies.copies === 1) yield { cause: 'oneCopy', folder: copies.name }
   }
 }
 
@@ -40,7 +41,7 @@ function causeOf(
 }
 
 /** The findings about the copies of pins, and of folders that are not open here. */
-export function* pinShortages({ replicas, waiting }: SafetyFacts): Generator<Finding> {
+export function* pinShortages({ replicas, waiting, hasSingleCopies }: SafetyFacts): Generator<Finding> {
   if (!replicas || !waiting) return
 
   const { reasons } = waiting
@@ -52,6 +53,7 @@ export function* pinShortages({ replicas, waiting }: SafetyFacts): Generator<Fin
   else if (pinsWithOneCopy > 0) yield { cause: 'pinsSingle', count: pinsWithOneCopy }
 
   if (waiting.isCopying) yield { cause: 'pinsCopying' }
+  if (hasSingleCopies) yield { cause: 'oneCopy' }
 }
 
 /**

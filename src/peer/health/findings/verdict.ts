@@ -22,7 +22,7 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
 
   const first = findings.find((finding) => !isNote(finding))
   if (!first) {
-    const message = safeText(facts) + notesText(context) + blockstoreText(facts)
+    const message = calmText(context) + blockstoreText(facts)
     return { check: 'copies', ok: true, message }
   }
 
@@ -66,8 +66,18 @@ export function findingInfos(facts: SafetyFacts): FindingInfo[] {
   })
 }
 
+/** The verdict when no action is needed. One copy may be all that is wanted, but it is not called safe. */
+function calmText(context: Context): string {
+  const { facts, findings } = context
+  const single = findings.find(({ cause }) => cause === 'oneCopy')
+  if (!single) return safeText(facts) + notesText(context)
+
+  const others = findings.filter((finding) => finding !== single)
+  return sentenceOfFinding(single, context) + notesText({ facts, findings: others }, 'and')
+}
+
 /** The caveats that are appended to a good verdict: up to `notesMax` notes, and at most one per folder. */
-function notesText(context: Context): string {
+function notesText(context: Context, conjunction = 'but'): string {
   const notes = context.findings.filter(isNote)
   // A note without a folder is its own key, and so forms a group of one.
   const byFolder = Map.groupBy(notes, (note) => note.folder ?? note)
@@ -77,7 +87,7 @@ function notesText(context: Context): string {
   const texts = shown.map((note) => sentenceOfFinding(note, context))
   const isOfFolder = shown.some((note) => note.folder !== undefined) && !context.facts.isStorage
   const more = isOfFolder ? `: see '${commands.folderStatus()}'` : ''
-  return `, but ${texts.join(', and ')}${more}`
+  return `, ${conjunction} ${texts.join(', and ')}${more}`
 }
 
 function blockstoreText({ hasLooseBlocks }: SafetyFacts): string {

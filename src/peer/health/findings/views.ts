@@ -152,6 +152,7 @@ const translations: { [C in Cause]: Translation<C> } = {
     isRiskOnlyIfSelfLost: true,
   },
 
+  oneCopy: checkedByCommands,
   onlyStorage: checkedByCommands,
   sparse: checkedByCommands,
   onlyMachine: checkedByCommands,
