@@ -91,7 +91,7 @@ test('gateway URLs and pasted CIDs', () => {
     'https://gateway.ipfs.io/ipfs/CID/a%20%C3%A4?download=true#x|<http://CID.ipfs.localhost:8101/a ä>|ipfs.io/ipfs/CID/a ä|dweb:/ipfs/CID/a ä'
   reads(normalizeRef, urls.replaceAll('CID', cid), `/ipfs/${cid}/a ä`)
   reads(normalizeRef, ` ${cid}|${cid}\r\n|"${cid}"|${cid.toUpperCase()}`, cid)
-  reads(normalizeRef, 'http://127.0.0.1:8101/name/photos/a|./photos/a', 'photos/a')
+  reads(normalizeRef, 'http://127.0.0.1:8101/name/photos/a', 'photos/a')
   reads(normalizeRef, 'https://my--site-org.ipns.dweb.link/a', '/ipns/my-site.org/a')
   for (const text of [`${cid}/a%20b? `, 'photos/ipfs/a ', '"notes"']) assert.equal(normalizeRef(text), text)
   assert.equal(lastName(`https://example.org/ipfs/${cid}/..%2Fa%20b?x=/y`), 'a b')

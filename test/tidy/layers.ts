@@ -45,7 +45,7 @@ const components: Record<string, Component> = {
   api: { layer: 3, imports: ['advice', 'base', 'core'], packages: [] },
   placement: { layer: 3, imports: ['base', 'core'], packages: formats },
   // `chattr` makes a file that is written in place.
-  store: inLayer4(['lmdb', 'node:child_process', ...disk]),
+  store: inLayer4(['lmdb', '@js-sdsl/ordered-map', 'node:child_process', ...disk]),
   // `sync` makes many files durable at once, and a thread writes them.
   files: inLayer4([
     'ipfs-unixfs',

@@ -1,7 +1,7 @@
 // An in-memory version of the database's ordered maps. Reads are direct, while `put` and `remove` go through a
 // callback, so that the simulated database can run them in transactions.
 
-import { bisect } from '../../base/bisect.ts'
+import { OrderedMap as SearchTree } from '@js-sdsl/ordered-map'
 import { textOf } from '../../base/bytes.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
@@ -31,8 +31,8 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
   readonly name: string
   readonly #keys: Keys<Key>
   readonly #entries: Map<string, Value>
-  /** The keys sorted by code unit, which for these strings is byte order. */
-  readonly #sorted: string[]
+  /** The same entries, sorted by code unit, which for these strings is byte order. */
+  readonly #sorted: SearchTree<string, Value>
   readonly #change: (text: string, value: Value | undefined) => void
 
   constructor(
@@ -44,7 +44,7 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
     this.name = name
     this.#keys = keys
     this.#entries = new Map(durable)
-    this.#sorted = [...this.#entries.keys()].sort()
+    this.#sorted = new SearchTree([...this.#entries])
     this.#change = change
   }
 
@@ -71,38 +71,31 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
   }
 
   getRange({ start, exclusiveStart, end, limit = Number.POSITIVE_INFINITY }: Range<Key>): { key: Key; value: Value }[] {
-    const first = start === undefined ? 0 : this.#firstIndexFrom(start, { exclusiveStart })
-    const last = end === undefined ? this.#sorted.length : this.#indexOf(this.#keys.textOf(end))
+    const from = start === undefined ? '' : this.#keys.textOf(start)
+    const to = end === undefined ? undefined : this.#keys.textOf(end)
+    const cursor = exclusiveStart && start !== undefined ? this.#sorted.upperBound(from) : this.#sorted.lowerBound(from)
 
-    const stop = Math.min(last, first + limit)
-    const texts = this.#sorted.slice(first, Math.max(first, stop))
-    return texts.map((text) => ({ key: this.#keys.keyOf(text), value: this.#entries.get(text)! }))
+    const rows: { key: Key; value: Value }[] = []
+    for (; cursor.isAccessible() && rows.length < limit; cursor.next()) {
+      const [text, value] = cursor.pointer
+      if (to !== undefined && text >= to) break
+
+      rows.push({ key: this.#keys.keyOf(text), value })
+    }
+    return rows
   }
 
   /** Sets an entry, or removes it if `value` is undefined. Returns the previous value. */
   set(text: string, value: Value | undefined): Value | undefined {
     const before = this.#entries.get(text)
-    const isKnown = this.#entries.has(text)
 
     if (value === undefined) {
-      if (isKnown) this.#sorted.splice(this.#indexOf(text), 1)
+      this.#sorted.eraseElementByKey(text)
       this.#entries.delete(text)
     } else {
-      if (!isKnown) this.#sorted.splice(this.#indexOf(text), 0, text)
+      this.#sorted.setElement(text, value)
       this.#entries.set(text, value)
     }
     return before
-  }
-
-  /** The index in `#sorted` at which a range from `start` begins. */
-  #firstIndexFrom(start: Key, { exclusiveStart }: { exclusiveStart: boolean | undefined }): number {
-    const text = this.#keys.textOf(start)
-    const index = this.#indexOf(text)
-    return exclusiveStart && this.#sorted[index] === text ? index + 1 : index
-  }
-
-  /** The index of the text in `#sorted`, or the index at which to insert it. */
-  #indexOf(text: string): number {
-    return bisect(0, this.#sorted.length, (at) => this.#sorted[at]! < text)
   }
 }

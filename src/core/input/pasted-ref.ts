@@ -7,7 +7,6 @@ const startsWithCid = /^(\/ipfs\/|ipfs:\/\/)?(Qm|baf)[a-zA-Z0-9]{40,}(\/|$)/
 /** What precedes `ipfs/CID` or `ipns/KEY` in place of the leading slash: `dweb:/`, or nothing. */
 const irregularStart = /^(dweb:\/)?(?=ip[fn]s\/\w{40})/
 const upperCaseCid = /^BAF[A-Z2-7]{40,}/
-const leadingDotSlash = /^(\.\/)+(?=[^/])/
 
 /** Captures the optional scheme, the host, and the path without query and fragment. */
 const urlParts = /^(https?:\/\/)?([^/?#\s]+)([^?#]*)/i
@@ -16,7 +15,7 @@ const subdomainParts = /^([a-z0-9-]+)\.(ipfs|ipns)\./
 const cidLabel = /^[a-z0-9]{40,}$/
 const cidPath = /^\/ip[fn]s\/\w{40}/
 
-/** Text that is in none of the known forms is returned unchanged, except for a leading `./`. */
+/** Text that is in none of the known forms is returned unchanged. */
 export function normalizeRef(text: string): string {
   // Spaces and quotes in the path below a CID belong to file names.
   if (startsWithCid.test(text)) return text
@@ -30,7 +29,7 @@ export function normalizeRef(text: string): string {
   const becameIpns = cleaned.startsWith('/ipns/') && !text.startsWith('/ipns/')
   if (becameIpns) return cleaned
 
-  return gatewayRef(cleaned) ?? text.replace(leadingDotSlash, '')
+  return gatewayRef(cleaned) ?? text
 }
 
 /** The REF in a gateway's URL, or undefined if the text is not such a URL. */

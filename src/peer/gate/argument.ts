@@ -70,11 +70,10 @@ export async function meaningOf(deps: ArgumentDeps, given: string, options: Argu
   return isSameRef ? local : await chooseMeaning(deps, given, local, options)
 }
 
-/** Such a path is never tried as a REF, where `./photos` would be the folder, name or pin `photos`. */
+/** Such a path is never tried as a REF. */
 function missingPath(given: string): Error {
   const message = `there is no file or directory '${given}'; for a folder, name or pin, write ${refPrefix}NAME`
 
-  // Scripts get the code that the same text has as a REF.
   return given.startsWith('./') ? new NodeError('REF_NOT_FOUND', message) : new CoreError('REF_INVALID', message)
 }
 

@@ -96,6 +96,12 @@ const links = message(link, {
   refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} among its links`),
 })
 
+/** Releases before 0.7.0 stored a link that follows the folder `photos` as it was typed, also as `./photos`. */
+function decodeLink(bytes: Uint8Array): Link {
+  const stored = links.decode(bytes)
+  return stored.follows ? { ...stored, ref: stored.ref.replace(/^(\.\/)+/, '') } : stored
+}
+
 /** The table of links, keyed by the hash of the secret so that lookup time reveals nothing about a secret. */
 export class LinkTable {
   readonly #table: TransactionalTable
@@ -106,12 +112,12 @@ export class LinkTable {
 
   get(secret: string): Link | undefined {
     const bytes = this.#table.get(keyOf(secret))
-    return bytes && links.decode(bytes)
+    return bytes && decodeLink(bytes)
   }
 
   /** The oldest first. */
   all(): Link[] {
-    return Array.from(this.#table.range({}), ([, bytes]) => links.decode(bytes)).sort((a, b) => a.madeMs - b.madeMs)
+    return Array.from(this.#table.range({}), ([, bytes]) => decodeLink(bytes)).sort((a, b) => a.madeMs - b.madeMs)
   }
 
   async put(link: Link): Promise<void> {

@@ -31,12 +31,21 @@ export interface MatchedRef extends Ref {
 /** Matches text that is more likely a mistyped or truncated CID than a name. */
 export const almostCid = /^(Qm|baf|\/ipfs\/|ipfs:)/
 
+/** `add ./data` labels its pin `data`, but by now the disk may have other content. */
+const inWorkingDirectory = /^\.([\\/]|$)/
+
 /** Throws REF_INVALID, REF_NOT_FOUND, NO_PEER, and what reading a name throws. `resolvers` needs a running peer. */
 export async function resolveRef(
   text: string,
   resolvers: NameResolvers | undefined,
   options: Abortable & { dnslinks?: ReadonlyMap<string, string> } = {},
 ): Promise<MatchedRef> {
+  if (inWorkingDirectory.test(text))
+    throw new CoreError(
+      'REF_INVALID',
+      `'${text}' is a path on the disk, which this command cannot take; '${commands.add()}' gives it a CID, and a folder, name or pin is written without './'`,
+    )
+
   const normalized = normalizeRef(text)
   if (normalized !== text && resolvers && isName(text)) {
     // Text like `example.org/ipfs/CID` is both a URL and a valid name. If such a name exists, it takes precedence.

@@ -11,60 +11,48 @@ import { rowsUnder } from './copy-table.ts'
 const nameOf = (key: string): string => sha256Text(key, 'hex').slice(0, 40)
 
 export class PublicBlockIndex {
-  /** The size of all copies. A shared block counts only for the copy that had it first. */
-  sizeBytes = 0
   readonly #table: Table
 
   constructor(table: Table) {
     this.#table = table
-    for (const [, value] of table.range(rowsUnder('bytes/'))) this.sizeBytes += Number(Buffer.from(value).toString())
   }
 
   /** The IDs of the copies that have a block. */
-  copiesWith(cid: CID): Generator<string> {
-    return this.#copiesWith(nameOf(keyOfBlock(cid)))
+  *copiesWith(cid: CID): Generator<string> {
+    const prefix = `block/${nameOf(keyOfBlock(cid))}/`
+    for (const [row] of this.#table.range(rowsUnder(prefix))) yield row.slice(prefix.length)
   }
 
   /**
-   * Adds the blocks of a whole DAG, given as sizes by `keyOfBlock`, in parts. They must be in the same order each time,
+   * Adds the blocks of a whole DAG, given by `keyOfBlock`, in parts. They must be in the same order each time,
    * because a repeated call skips the parts that it finds.
    */
-  async add(id: string, sizes: ReadonlyMap<string, number>, signal: AbortSignal): Promise<void> {
+  async add(id: string, keys: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     let number = 0
 
-    for (const blocks of chunksOf(sizes, limits.tableBatchMax)) {
+    for (const blocks of chunksOf(keys, limits.tableBatchMax)) {
       signal.throwIfAborted()
       const part = `${id}/${number++}`
-      if (this.#table.get(`bytes/${part}`)) continue
+      if (this.#table.get(`part/${part}`)) continue
 
-      const named = blocks.map(([key, sizeBytes]) => ({ name: nameOf(key), sizeBytes }))
-      const fresh = named.filter(({ name }) => Array.from(this.#copiesWith(name).take(1)).length === 0)
-      const freshBytes = fresh.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-
+      const names = blocks.map(nameOf)
       const rows = [
-        ...named.map(({ name }) => ({ put: `block/${name}/${id}`, value: new Uint8Array() })),
-        { put: `part/${part}`, value: Buffer.from(named.map(({ name }) => name).join()) },
-        { put: `bytes/${part}`, value: Buffer.from(String(freshBytes)) },
+        ...names.map((name) => ({ put: `block/${name}/${id}`, value: new Uint8Array() })),
+        { put: `part/${part}`, value: Buffer.from(names.join()) },
       ]
       await this.#table.write(rows)
-      this.sizeBytes += freshBytes
     }
   }
 
   async remove(id: string, signal: AbortSignal): Promise<void> {
-    for (const [row, value] of [...this.#table.range(rowsUnder(`bytes/${id}/`))]) {
+    for (const [row, value] of [...this.#table.range(rowsUnder(`part/${id}/`))]) {
       signal.throwIfAborted()
-      const partRow = row.replace('bytes/', 'part/')
-      const names = Buffer.from(this.#table.get(partRow)!).toString().split(',')
+      const names = Buffer.from(value).toString().split(',')
+      // 0.7.0 also stored the size of each part.
+      const sizeRow = row.replace('part/', 'bytes/')
 
-      const rows = [...names.map((name) => `block/${name}/${id}`), partRow, row].map((key) => ({ delete: key }))
+      const rows = [...names.map((name) => `block/${name}/${id}`), row, sizeRow].map((key) => ({ delete: key }))
       await this.#table.write(rows)
-      this.sizeBytes -= Number(Buffer.from(value).toString())
     }
-  }
-
-  *#copiesWith(name: string): Generator<string> {
-    const prefix = `block/${name}/`
-    for (const [row] of this.#table.range(rowsUnder(prefix))) yield row.slice(prefix.length)
   }
 }

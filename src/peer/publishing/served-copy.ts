@@ -3,7 +3,9 @@
 import { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
 import { PinsError } from '../../content/pins/errors.ts'
+import type { Reservation } from '../../content/pins/room.ts'
 import { spaceFor, spareOf } from '../../content/store/disk-space.ts'
+import type { HeldCount, Lease } from '../../core/ports.ts'
 import { formatSize } from '../../core/units.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
 import type { Config } from '../home/config.ts'
@@ -38,6 +40,11 @@ export class ServedCopies {
 
   constructor(deps: CopiesDeps) {
     this.#deps = deps
+  }
+
+  /** Tells a collection that the served copies count against the capacity, together with the replicas. */
+  count(): HeldCount {
+    return { isHeld: (root) => this.isKept(copyIdOf(root)), done() {} }
   }
 
   /** Whether the copy was complete once, and has not been given up since. */
@@ -81,7 +88,7 @@ export class ServedCopies {
     }
     if (!contents.isWhole) throw new PinsError('NOT_KEPT', 'some of its blocks cannot be read')
 
-    await index.add(id, contents.sizes, signal)
+    await index.add(id, contents.keys, signal)
     await announcer()?.announce(cid, { signal })
   }
 
@@ -107,37 +114,45 @@ export class ServedCopies {
     const { store, online } = this.#deps
     const id = copyIdOf(cid)
 
+    const neededBytes = stored.isWhole ? 0 : await this.#missingBytes(cid, stored.storedBytes, signal)
+    using lease = store.lease(`publish ${cid}`, { isHeld: true })
+    using reservation = this.#reserveCapacity(id, neededBytes, lease)
     await using scope = new Scope()
-    if (!stored.isWhole) scope.defer(await this.#reserve(cid, stored.storedBytes, signal))
+    if (neededBytes > 0) scope.defer(await this.#reserveDisk(neededBytes))
 
-    using lease = store.lease(`publish ${cid}`)
     await using session = online.components.exchange.session(cid, lease, { background: true, signal })
     await session.fetchDag(cid, { linksOf: publicLinks, copiesReferences: true, signal })
     await store.pins.keep(rootPrefix + id, cid, { drops: endedPrefix + id })
+    reservation?.keep()
   }
 
-  /** Reserves room for the rest of a DAG, until the returned function is called. Throws NO_ROOM. */
-  async #reserve(cid: CID, storedBytes: number, signal: AbortSignal): Promise<() => void> {
-    const { online, config, store, index } = this.#deps
-    const { pins, members } = online.components
+  async #missingBytes(cid: CID, storedBytes: number, signal: AbortSignal): Promise<number> {
+    const { pins, members } = this.#deps.online.components
     const pin = await pins.status(cid, { signal })
 
     // A walk finds no block below a missing one, though this member may hold many of them for the pin.
     const heldBytes = pin?.places?.find(({ peerId }) => peerId === members.self)?.bytes ?? 0
-    const neededBytes = Math.max(0, (pin?.size ?? 0) - Math.max(storedBytes, heldBytes))
-    const needed = formatSize(neededBytes)
+    return Math.max(0, (pin?.size ?? 0) - Math.max(storedBytes, heldBytes))
+  }
 
+  /** Throws NO_ROOM. */
+  #reserveCapacity(id: string, neededBytes: number, lease: Lease): Reservation | undefined {
+    // A member without capacity holds no replicas, and only its disk limits what it serves. A repair adds nothing.
+    const { capacity } = this.#deps.config()
+    if (capacity === 0 || neededBytes === 0 || this.isKept(id)) return undefined
+
+    const reservation = this.#deps.online.components.pins.reserve(neededBytes, lease)
+    if (reservation) return reservation
+
+    const needed = formatSize(neededBytes)
+    throw new PinsError('NO_ROOM', `its capacity of ${formatSize(capacity)} has no room for another ${needed}`)
+  }
+
+  /** Reserves disk space, until the returned function is called. Throws NO_ROOM. */
+  async #reserveDisk(neededBytes: number): Promise<() => void> {
     const spareBytes = spareOf(await spaceFor(this.#deps, this.#comingBytes + neededBytes))
     if (this.#comingBytes + neededBytes > spareBytes)
-      throw new PinsError('NO_ROOM', `its disk has no room for another ${needed}`)
-
-    // A member without capacity holds no replicas, and only its disk limits what it serves. A repair adds nothing.
-    const { capacity } = config()
-    const isLimited = capacity > 0 && !this.isKept(copyIdOf(cid))
-    // Replicas and published content may be the same blocks, so their sizes cannot be added.
-    const usedBytes = Math.max(store.heldBytes ?? 0, index.sizeBytes + this.#comingBytes)
-    if (isLimited && usedBytes + neededBytes > capacity)
-      throw new PinsError('NO_ROOM', `its capacity of ${formatSize(capacity)} has no room for another ${needed}`)
+      throw new PinsError('NO_ROOM', `its disk has no room for another ${formatSize(neededBytes)}`)
 
     this.#comingBytes += neededBytes
     return () => {

@@ -70,6 +70,7 @@ export class PublicServer implements Worker, AsyncDisposable {
 
     this.#copies = new ServedCopies({ ...deps, table, index, announcer: () => this.#host?.announcer })
     this.#copies.adoptRoots({ isServing })
+    this.#scope.defer(store.countHeld(() => this.#copies.count()))
 
     this.#scope.defer(() => this.#close())
     const copyWorker = this.#scope.use(new CopyWorker({ table, copies: this.#copies, clock, log }))

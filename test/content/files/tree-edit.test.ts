@@ -192,3 +192,30 @@ test('a directory with a name that is not UTF-8 is refused, since writing it aga
   bytes.write('\xe9ab', bytes.indexOf('caf') + 3, 'latin1')
   await assert.rejects(setIn(Block.of(codecs.dagPb, bytes)), { code: 'NAME_INVALID' })
 })
+
+test('no edit makes a tree deeper than an add may', async () => {
+  const blocks = new MemoryBlocks()
+  const names = (length) => Array.from({ length }, () => 'd')
+  const empty = await added(blocks, unixfsV1, directory())
+  const root = await edited(blocks, unixfsV1, empty, (tree) => tree.makeDirectory(names(300)))
+  const after = (work) => edited(blocks, unixfsV1, root, work)
+  const tooDeep = { code: 'TOO_DEEP' }
+
+  await after((tree) => tree.set(['x', ...names(211)], entryOf(root)))
+  await assert.rejects(
+    after((tree) => tree.set(['x', ...names(212)], entryOf(root))),
+    tooDeep,
+  )
+
+  await after((tree) => tree.move(['d'], ['x', ...names(212)]))
+  await assert.rejects(
+    after((tree) => tree.move(['d'], ['x', ...names(213)])),
+    tooDeep,
+  )
+
+  const deepenAndMove = async (tree) => {
+    await tree.makeDirectory(names(512))
+    await tree.move(['d'], ['x', 'd'])
+  }
+  await assert.rejects(after(deepenAndMove), tooDeep)
+})

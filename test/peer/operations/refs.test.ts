@@ -96,3 +96,8 @@ test('a minority under a strict policy resolves paths in folders, but no unconfi
   assert.equal(await resolved('team/a/b', minority), `${cid}/a/b`)
   for (const text of ['team/book/page', 'secret', 'unknown']) await assert.rejects(resolved(text, minority), { code })
 })
+
+test('a path in the working directory is refused, whatever else has that name', async () => {
+  for (const path of ['./secret', '.\\secret', `./${cid}`, './team/book/page', '.'])
+    await assert.rejects(resolved(path), { code: 'REF_INVALID', message: /is a path on the disk/ })
+})

@@ -80,3 +80,16 @@ test('a member without room says so, and serves once it has room', async (t) => 
   assert.equal(await stranger.ask(large.cid), 4)
   await eventually('the problem has ended', async () => (await jobProblems(edge)).length === 0)
 })
+
+test('published content and replicas share one capacity, also after a collection', async () => {
+  await using cluster = await clusterOf([{ copies: 1 }, { ...serving, capacity: 5 * MiB }])
+  const [anna, edge] = cluster
+  await settle(cluster)
+
+  const { cid } = await anna.peer.add(bytesOf(3 * MiB, 1), { copies: 1 })
+  assert.deepEqual((await anna.peer.publish(cid)).servers, [edge.id])
+  await edge.peer.gc()
+
+  await assert.rejects(anna.peer.add(bytesOf(3 * MiB, 2), { copies: 2, wait: 2 }), { code: 'COPIES_UNAVAILABLE' })
+  assert.ok(storeOf(edge).usage().bytes < 5 * MiB)
+})

@@ -1,7 +1,9 @@
 // Edits a tree of UnixFS directories. Changes are collected in memory, in the directories on their paths, and `finish`
-// writes each of those directories once. No other directory is read, and the original blocks stay as they are.
+// writes each of those directories once. Other directories are read only to measure the depth of one that is put or
+// moved further down. The original blocks stay as they are.
 import type { CID } from 'multiformats/cid'
 import { type Block, codecs } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
 import { FilesError } from '../errors.ts'
 import { contentOf, linksIn } from '../read/list.ts'
 import { linkNamed } from '../read/resolve.ts'
@@ -35,12 +37,17 @@ type Entry = StoredEntry | OpenDirectory
 /** A directory whose form changes is built again from all its links, which must fit into memory. */
 const rebuiltEntriesMax = 500_000
 
-/** Every method throws DAG_INVALID and what the reader throws. After an error, the edit must be discarded. */
+/** Each level of directories adds at least this to a `tsize`, for the hash in its link. */
+const levelBytesMin = 20
+
+/** Every method throws DAG_INVALID, TOO_DEEP and what the reader throws. After an error, the edit must be discarded. */
 export class TreeEdit {
   readonly #deps: ChangeHamtDeps
   /** Reads the blocks that are written again with their other links. */
   readonly #rewriting: ChangeHamtDeps
   readonly #root: OpenDirectory
+  /** By CID, a number of levels that a stored entry is known not to exceed. */
+  readonly #levelsAtMost = new Map<string, number>()
 
   /** Throws NOT_DIRECTORY. */
   constructor(deps: ChangeHamtDeps, root: Block) {
@@ -63,6 +70,7 @@ export class TreeEdit {
       throw new FilesError('TARGET_EXISTS', `${quoted(path)} is a ${is}; delete it first to put a ${other} there`)
     }
 
+    await this.#requireDepth(entry, limits.pathDepthMax - path.length)
     parent.changes.set(name, entry)
   }
 
@@ -86,6 +94,7 @@ export class TreeEdit {
     if (existing)
       throw new FilesError('TARGET_EXISTS', `${quoted(to)} exists; delete it first, or give the entry's whole new path`)
 
+    if (to.length > from.length) await this.#requireDepth(entry, limits.pathDepthMax - to.length)
     parent.changes.set(name, entry)
   }
 
@@ -97,6 +106,28 @@ export class TreeEdit {
   /** Writes the changed directories, and returns the new root. The caller flushes the writer. */
   async finish(): Promise<CID> {
     return (await this.#write(this.#root)).cid
+  }
+
+  /** Throws TOO_DEEP unless the directories below an entry end within `levels`, as they must for `add` and `get`. */
+  async #requireDepth(entry: Entry, levels: number): Promise<void> {
+    const isStored = !('changes' in entry)
+    if (isStored) {
+      const isTooSmall = entry.tsize > 0 && entry.tsize < levels * levelBytesMin
+      if (isTooSmall || (this.#levelsAtMost.get(`${entry.cid}`) ?? Number.POSITIVE_INFINITY) <= levels) return
+    }
+
+    const directory = await this.#open(entry)
+    if (!directory) return
+    if (levels < 0)
+      throw new FilesError('TOO_DEEP', `the result would be more than ${limits.pathDepthMax} directories deep`)
+
+    const { original, changes } = directory
+    for await (const link of original ? linksIn(this.#deps.reader, original.block) : []) {
+      if (!changes.has(link.name)) await this.#requireDepth(link, levels - 1)
+    }
+    for (const child of changes.values()) if (child) await this.#requireDepth(child, levels - 1)
+
+    if (isStored) this.#levelsAtMost.set(`${entry.cid}`, levels)
   }
 
   async #take(path: Path): Promise<Entry> {
