@@ -7,8 +7,8 @@ import type { Grace } from './grace.ts'
 import { storeLimits } from './limits.ts'
 
 interface GraceRoomDeps {
-  grace: Pick<Grace, 'isEmpty' | 'end'>
-  counts: Pick<Counts, 'graceBytes' | 'uncollectedBytes'>
+  grace: Pick<Grace, 'isEmpty' | 'bytes' | 'end'>
+  counts: Pick<Counts, 'uncollectedBytes'>
   collect: () => Promise<unknown>
   log: Log
 }
@@ -27,7 +27,7 @@ export class GraceRoom {
 
   /** About how much `make` could free. */
   get yieldingBytes(): number {
-    return this.#deps.counts.graceBytes
+    return this.#deps.grace.bytes
   }
 
   /** Frees blocks if that brings `neededBytes` beyond the disk's reserve within reach. True if it has collected. */
@@ -57,11 +57,11 @@ export class GraceRoom {
 
   async #free(neededBytes: number): Promise<boolean> {
     const { grace, counts, collect } = this.#deps
-    if (!(await this.#mayHelp(neededBytes, counts.graceBytes + counts.uncollectedBytes))) return false
+    if (!(await this.#mayHelp(neededBytes, grace.bytes + counts.uncollectedBytes))) return false
 
     // An ordinary collection may suffice. It also measures what the grace periods keep.
     await collect()
-    if (!(await this.#mayHelp(neededBytes, counts.graceBytes))) return true
+    if (!(await this.#mayHelp(neededBytes, grace.bytes))) return true
 
     await grace.end()
     await collect()

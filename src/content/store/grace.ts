@@ -22,10 +22,19 @@ interface GraceDeps {
   log: Log
 }
 
+/** Unfinished fetches whose blocks are on the same disk, but not in this store. */
+export interface KeptBeside {
+  readonly bytes: number
+  /** Deletes those whose grace period is over. */
+  expire(): Promise<void>
+  end(): Promise<void>
+}
+
 /** A time at the start of a row's key, so that the rows sort by it. */
 const sortable = (ms: number): string => String(Math.floor(ms)).padStart(16, '0')
 
 export class Grace {
+  beside: KeptBeside | undefined
   readonly #deps: GraceDeps
   /** By their end: the keys of the blocks of one commit, each after its length. */
   readonly #writes: TransactionalTable
@@ -41,7 +50,12 @@ export class Grace {
   }
 
   get isEmpty(): boolean {
-    return !hasRows(this.#writes) && !hasRows(this.#fetches)
+    return !hasRows(this.#writes) && !hasRows(this.#fetches) && !this.beside?.bytes
+  }
+
+  /** About how much `end` and a collection would free. */
+  get bytes(): number {
+    return this.#deps.catalog.counts.graceBytes + (this.beside?.bytes ?? 0)
   }
 
   /** True if a grace period has ended since the last collection. */
@@ -101,6 +115,7 @@ export class Grace {
 
   /** Ends all grace periods. */
   async end(): Promise<void> {
+    await this.beside?.end()
     for (const table of [this.#writes, this.#fetches]) await deleteRows(table, rowBatches(table))
   }
 
@@ -110,6 +125,7 @@ export class Grace {
     const nowMs = clock.nowMs()
     const hash = seededHash(catalog.generation)
 
+    await this.beside?.expire()
     await deleteRows(this.#writes, rowBatches(this.#writes, { to: sortable(nowMs) }))
     const written = new FingerprintSet(hash)
     for (const batch of rowBatches(this.#writes, { limit: storeLimits.graceRowsBatch })) {

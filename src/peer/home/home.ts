@@ -32,7 +32,7 @@ export type HomeFile = 'cluster.key' | 'identity.key' | 'config.json'
 /** `public-identity.key` is the identity under which this machine serves published content. */
 export type KeyFile = 'identity.key' | 'cluster.key' | 'public-identity.key'
 
-/** The directory of the stores for fetches from outside the cluster. It is emptied at every start. */
+/** The directory of the stores for fetches from outside the cluster. */
 export const outsideStores = 'outside'
 
 const changeFile = 'change.json'

@@ -11,8 +11,8 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht } from '../../core/ports.ts'
 import { routingTimes } from '../../network/routing/limits.ts'
+import { ipnsLimits, ipnsTimes } from '../node/ipns/limits.ts'
 import { untilWoken } from '../publishing/copy-worker.ts'
-import { ipnsLimits, ipnsTimes } from './limits.ts'
 
 export type PublicDht = Pick<Dht, 'size' | 'putValue' | 'getValues' | 'watch'>
 

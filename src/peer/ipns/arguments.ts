@@ -4,8 +4,8 @@ import { acceptPartial, type Concluded, requireConclusive } from '../../core/inc
 import { formatIpnsName, parseIpnsName } from '../../core/ipns-name.ts'
 import { parseRef } from '../../core/ref.ts'
 import { NodeError } from '../home/errors.ts'
-import { ipnsLimits } from './limits.ts'
-import type { StoredKey } from './record.ts'
+import { ipnsLimits } from '../node/ipns/limits.ts'
+import type { StoredKey } from '../node/ipns/record.ts'
 
 /** Throws REQUEST_INVALID. */
 export function labelOf(given: string): string {

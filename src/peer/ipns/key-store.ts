@@ -1,4 +1,4 @@
-// Reads and writes the records of IPNS keys (record.ts). It decides for which machines a key is encrypted, and whether
+// Reads and writes the records of IPNS keys (node/ipns/record.ts). It decides for which machines a key is encrypted, and whether
 // its value may be public. An open peer is the only admin of a cluster of one.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -12,10 +12,10 @@ import { ipnsKeyPrefix, parseIpnsName } from '../../core/ipns-name.ts'
 import { makeIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Components } from '../node/assemble.ts'
+import { keyIn, type ListedKey, listKeys } from '../node/ipns/key-listing.ts'
+import { ipnsLimits, ipnsTimes } from '../node/ipns/limits.ts'
+import { encodeKey, type KeyState, readersOf, type SignedValue, type StoredKey } from '../node/ipns/record.ts'
 import { publicationOf } from '../publishing/record.ts'
-import { keyIn, type ListedKey, listKeys } from './key-listing.ts'
-import { ipnsLimits, ipnsTimes } from './limits.ts'
-import { encodeKey, type KeyState, readersOf, type SignedValue, type StoredKey } from './record.ts'
 import { openKey, sealKey } from './sealing.ts'
 
 export type ValueTerms = Omit<SignedValue, 'validUntilMs' | 'record'>

@@ -11,14 +11,14 @@ import { acceptPartial } from '../../core/inconclusive.ts'
 import { ipnsKeyOf } from '../../core/ipns-name.ts'
 import { compareIpnsRecords, type IpnsRecord, verifyIpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { ipnsTimes } from '../node/ipns/limits.ts'
+import { shareOwnValue } from '../node/ipns/machine-values.ts'
 import { hasRecords } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import { NameAnnouncer, type PublicDht } from './announcer.ts'
 import { KeyKeeper } from './keeper.ts'
 import { KeyStore } from './key-store.ts'
-import { ipnsTimes } from './limits.ts'
-import { shareOwnValue } from './machine-values.ts'
 
 interface PublicNamesDeps extends Pick<OnlineDeps, 'clock' | 'random' | 'log' | 'activity'> {
   follow: OnlineLifecycle['follow']

@@ -3,10 +3,10 @@
 import type { Abortable } from '../../base/abort.ts'
 import { acceptPartial, type Concluded, mapRead } from '../../core/inconclusive.ts'
 import { ipnsKeyPrefix, removedIpnsKeyPrefix } from '../../core/ipns-name.ts'
-import { type ListedKey, listKeys } from './key-listing.ts'
+import { type ListedKey, listKeys } from '../node/ipns/key-listing.ts'
+import { ipnsTimes } from '../node/ipns/limits.ts'
+import { encodeKey, type StoredKey } from '../node/ipns/record.ts'
 import type { KeyStore } from './key-store.ts'
-import { ipnsTimes } from './limits.ts'
-import { encodeKey, type StoredKey } from './record.ts'
 
 /** The copy is written first, so that a failure cannot leave the key in neither place. */
 export async function moveToTrash(store: KeyStore, key: StoredKey, { signal }: Abortable): Promise<void> {

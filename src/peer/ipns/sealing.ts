@@ -5,7 +5,7 @@ import type { Random } from '../../base/random.ts'
 import { type IpnsKey, parseIpnsKey } from '../../core/ipns-key.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Envelopes } from '../../core/rights.ts'
-import type { SealedKey, StoredKey } from './record.ts'
+import type { SealedKey, StoredKey } from '../node/ipns/record.ts'
 
 const algorithm = 'aes-256-gcm'
 const wrappingKeyBytes = 32

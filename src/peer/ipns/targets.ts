@@ -8,7 +8,7 @@ import { targetOf } from '../../content/records/name-targets.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
 import { formatIpnsName } from '../../core/ipns-name.ts'
 import { NodeError } from '../home/errors.ts'
-import { type KeyRecords, listKeys } from './key-listing.ts'
+import { type KeyRecords, listKeys } from '../node/ipns/key-listing.ts'
 
 /** A key whose value begins with this CID, among those that the members who answer know. */
 async function keyPointingAt(

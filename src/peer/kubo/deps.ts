@@ -20,7 +20,10 @@ export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'gc' | 'connect' 
 
 /** The library and the servers also reach the peer's ports through these. */
 export interface RpcDeps
-  extends Pick<OnlineDeps, 'home' | 'store' | 'readable' | 'environment' | 'linksOf' | 'clock' | 'random' | 'log'> {
+  extends Pick<
+    OnlineDeps,
+    'home' | 'store' | 'outside' | 'readable' | 'environment' | 'linksOf' | 'clock' | 'random' | 'log'
+  > {
   peer: RpcPeer
   operations: Operations
   replacements: Pick<PinReplacements, 'around'>

@@ -25,11 +25,11 @@ export function peersAt(origins: readonly string[]): PeerInfo[] {
 
 /** Brings a DAG into the store from peers outside the cluster. */
 export async function fetchFromOutside(
-  { home, store, linksOf, clock, random, log, peer }: RpcDeps,
+  deps: RpcDeps,
   { root, lease, origins, signal }: { root: CID; lease: Lease; origins: PeerInfo[]; signal: AbortSignal },
 ): Promise<void> {
-  await using outside = await openOrigins({ home, linksOf, clock, random, log, settings: peer.settings }, origins)
+  await using outside = await openOrigins({ ...deps, settings: deps.peer.settings, purpose: `${root}` }, origins)
   await using content = await outside.contentOf(root, { signal })
 
-  await fetchAndCopyIn(content, root, { store, lease, signal })
+  await fetchAndCopyIn(content, root, { store: deps.store, lease, signal })
 }

@@ -15,8 +15,8 @@ import {
 } from '../../core/inconclusive.ts'
 import { formatIpnsName } from '../../core/ipns-name.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { type KeyRecords, listKeys } from '../ipns/key-listing.ts'
-import { type MachineRecords, machineValues } from '../ipns/machine-values.ts'
+import { type KeyRecords, listKeys } from './ipns/key-listing.ts'
+import { type MachineRecords, machineValues } from './ipns/machine-values.ts'
 
 export type NameSources = KeyRecords & MachineRecords & { readonly names: Pick<Names, 'list' | 'pointingAt'> }
 

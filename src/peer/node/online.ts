@@ -26,6 +26,7 @@ import type { HubIndex } from '../../network/routing/hub-index.ts'
 import type { HubPort } from '../../network/routing/hub-port.ts'
 import type { Config } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
+import type { OutsideStores } from '../home/outside-stores.ts'
 import type { assemble, Components } from './assemble.ts'
 import type { BucketAnswers, BucketProtocols } from './bucket-protocols.ts'
 import type { BeforeFolderRename } from './folders.ts'
@@ -44,6 +45,8 @@ export interface OnlineDeps extends ActivityDeps {
   store: Store
   /** The locations of the blocks that `get` has written into the user's files. */
   pieces: WrittenPieces
+  /** None in a simulation. */
+  outside?: OutsideStores | undefined
   /** Reads blocks from the store or from `pieces`. */
   readable: BlockStore
   linksOf: LinksOf

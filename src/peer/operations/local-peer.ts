@@ -127,12 +127,13 @@ function publicParts(parts: PeerParts) {
 }
 
 function rpcOf(peer: LocalPeer, { ports, state, operations, publishing, ipnsKeys, replacements }: PeerParts): Rpc {
-  const { home, store, readable, environment, linksOf, clock, random, log } = ports
+  const { home, store, outside, readable, environment, linksOf, clock, random, log } = ports
   const { needOnline, pinning } = state
 
   return new Rpc({
     home,
     store,
+    outside,
     readable,
     environment,
     linksOf,

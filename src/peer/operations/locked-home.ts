@@ -2,7 +2,6 @@
 // `send` needs without one.
 
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import type { Abortable } from '../../base/abort.ts'
 import { systemClock } from '../../base/clock.ts'
 import { countingLog, logged } from '../../base/failures.ts'
@@ -22,6 +21,7 @@ import { settingWarning } from '../home/config-warnings.ts'
 import { noteNewCatalog } from '../home/copied.ts'
 import { type Home, outsideStores } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
+import { OutsideStores } from '../home/outside-stores.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
 import { followNetwork, requireMayBeOpen } from '../node/open-network.ts'
 import type { PeerPorts } from './assembly/base.ts'
@@ -48,7 +48,7 @@ const lockWaitMs = 10_000
 export async function openLockedHome(
   scope: Scope,
   options: LockedHomeOptions,
-): Promise<Pick<PeerPorts, 'store' | 'log'> & { config: Config }> {
+): Promise<Pick<PeerPorts, 'store' | 'outside' | 'log'> & { config: Config }> {
   const { home, doing, flags = {}, secretFile, signal } = options
   const output: Log & Partial<AdjustableLog> = options.log ?? silentLog
   const clock = systemClock
@@ -72,7 +72,9 @@ export async function openLockedHome(
   scope.defer(home.guard(() => store.requireHome()))
   if (oldCatalog) await noteNewCatalog({ home, store }, oldCatalog).catch(logged(log, 'note the new catalog'))
   await finishChange({ home, store })
-  await rm(home.at(outsideStores), { recursive: true, force: true }).catch(logged(log, 'delete unfinished fetches'))
+  const outside = new OutsideStores({ directory: home.at(outsideStores), clock, random })
+  await outside.load().catch(logged(log, 'find unfinished fetches'))
+  store.grace.beside = outside
 
   const config = await readConfig({ home, store, log, output }, flags)
   if (secrets) await adoptSecret({ home, store }, secrets, config)
@@ -80,7 +82,7 @@ export async function openLockedHome(
   if (options.yes && config.network === 'open') await requireMayBeOpen({ home, store, log }, { yes: true })
   await followNetwork({ home, store, log }, config.network)
 
-  return { store, log, config }
+  return { store, outside, log, config }
 }
 
 /** Merges config.json with the flags, and applies the log level. */

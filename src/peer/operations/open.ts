@@ -40,13 +40,13 @@ export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
   const random = systemRandom
 
   await using scope = new Scope()
-  const { store, log, config } = await openLockedHome(scope, options)
+  const { store, outside, log, config } = await openLockedHome(scope, options)
 
   const pieces = new WrittenPieces({ table: store.table('pieces'), references: store.references, clock, random, log })
   // Only log a failure. The peer must open even on a full disk, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
 
-  const peer = createLocalPeer(realPorts({ store, pieces, log }, config, options), config, scope.move())
+  const peer = createLocalPeer(realPorts({ store, outside, pieces, log }, config, options), config, scope.move())
   if (!online) return peer
 
   // The scope closes the peer if it fails to go online.
@@ -75,7 +75,7 @@ async function goOnline(
 }
 
 function realPorts(
-  { store, pieces, log }: Pick<PeerPorts, 'store' | 'pieces' | 'log'>,
+  { store, outside, pieces, log }: Pick<PeerPorts, 'store' | 'outside' | 'pieces' | 'log'>,
   config: Config,
   { home, flags = {}, fromEnvironment = {}, log: output, hasDesktop = false }: OpenOptions,
 ): PeerPorts {
@@ -96,6 +96,7 @@ function realPorts(
   return {
     home,
     store,
+    outside,
     readable: store.readable,
     pieces,
     linksOf,

@@ -26,12 +26,12 @@ export function outcomeOf(error: unknown, abortReason: unknown): Outcome {
 }
 
 export class ResumableFetch {
-  readonly #store: BlockStore
+  readonly #store: Pick<BlockStore, 'beginFetch'>
   readonly #subject: Subject
   #unfinished: UnfinishedFetch | undefined
   #outcome: Outcome = 'finished'
 
-  constructor(store: BlockStore, subject: Subject) {
+  constructor(store: Pick<BlockStore, 'beginFetch'>, subject: Subject) {
     this.#store = store
     this.#subject = subject
   }

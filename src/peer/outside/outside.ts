@@ -1,8 +1,6 @@
-// Fetches from the open network for a member of a private cluster. It uses a host with a new identity, and an empty
-// store of its own that ends with the fetch. With the member's store, a stranger's DAG could link to a block of the
+// Fetches from the open network for a member of a private cluster. It uses a host with a new identity, and a store
+// of its own (home/outside-stores.ts). With the member's store, a stranger's DAG could link to a block of the
 // cluster: the missing request would show that the cluster has it, and the DAG could then be pinned and published.
-import { rm } from 'node:fs/promises'
-import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
@@ -12,7 +10,7 @@ import { spareOf } from '../../content/store/disk-space.ts'
 import { openStore, type Store } from '../../content/store/open.ts'
 import { inlineBytes } from '../../core/block.ts'
 import type { PeerInfo } from '../../core/peer.ts'
-import type { BlockStore, Lease } from '../../core/ports.ts'
+import type { BlockStore, Lease, UnfinishedFetch } from '../../core/ports.ts'
 import type { Progress, Reporting } from '../../core/progress.ts'
 import { formatSize } from '../../core/units.ts'
 import { type Exchange, openExchange } from '../../network/exchange/exchange.ts'
@@ -24,12 +22,19 @@ import { providerSearch } from '../../network/routing/find.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
-import { outsideStores } from '../home/home.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import { type Content, OnlineContent } from '../operations/content.ts'
+import { ResumableFetch } from '../operations/resumable-fetch.ts'
 
-export interface OutsideDeps extends Pick<OnlineDeps, 'home' | 'linksOf' | 'clock' | 'random' | 'log'> {
+export interface OutsideDeps extends Pick<OnlineDeps, 'home' | 'outside' | 'linksOf' | 'clock' | 'random' | 'log'> {
   settings: Pick<Config, 'public.bootstrap' | 'limit.download'>
+  /** A fetch with the same purpose as an unfinished one resumes it. */
+  purpose: string
+}
+
+interface OwnStore {
+  store: Store
+  unfinished: UnfinishedFetch
 }
 
 export interface Outside extends AsyncDisposable {
@@ -41,7 +46,7 @@ export interface Outside extends AsyncDisposable {
 export async function openPublicNetwork(deps: OutsideDeps): Promise<Outside & { ipns: Pick<Ipns, 'resolve'> }> {
   const { settings, clock, random, log } = deps
   await using scope = new Scope()
-  const store = await openEmptyStore(deps, scope)
+  const { store, unfinished } = await openOwnStore(deps, scope)
 
   const bootstrap = bootstrapAddresses({ network: 'open', bootstrap: settings['public.bootstrap'] })
   const options = { identity: newIdentity(), network: { kind: 'open' }, bootstrap, mdns: false } as const
@@ -55,13 +60,13 @@ export async function openPublicNetwork(deps: OutsideDeps): Promise<Outside & { 
   const exchange: Exchange = scope.use(await openFetcher(deps, store, sources))
 
   const ipns = new Ipns({ dht, table: store.table('ipns'), signer, clock, log })
-  return { ...outsideOver(deps, { store, exchange, hints: [] }, scope.move()), ipns }
+  return { ...outsideOver(deps, { store, unfinished, exchange, hints: [] }, scope.move()), ipns }
 }
 
 /** Asks only these peers, and dials no other. */
 export async function openOrigins(deps: OutsideDeps, origins: PeerInfo[]): Promise<Outside> {
   await using scope = new Scope()
-  const store = await openEmptyStore(deps, scope)
+  const { store, unfinished } = await openOwnStore(deps, scope)
   const { network } = scope.use(await openOutboundHost(deps))
 
   const findProviders = async function* () {
@@ -69,7 +74,7 @@ export async function openOrigins(deps: OutsideDeps, origins: PeerInfo[]): Promi
   }
   const exchange = scope.use(await openFetcher(deps, store, { network, findProviders }))
 
-  return outsideOver(deps, { store, exchange, hints: origins }, scope.move())
+  return outsideOver(deps, { store, unfinished, exchange, hints: origins }, scope.move())
 }
 
 /** Fetches a whole DAG, and only then copies it into the member's store, where `lease` protects it. */
@@ -87,11 +92,21 @@ export async function fetchAndCopyIn(
   await writer.flush({ signal })
 }
 
-async function openEmptyStore({ home, linksOf, clock, random, log }: OutsideDeps, scope: Scope): Promise<Store> {
-  const directory = join(home.at(outsideStores), Buffer.from(random.bytes(8)).toString('hex'))
-  scope.defer(() => rm(directory, { recursive: true, force: true }))
+async function openOwnStore(deps: OutsideDeps, scope: Scope): Promise<OwnStore> {
+  const { outside, purpose, linksOf, clock, random, log } = deps
+  if (!outside) throw new Error('this peer has no directory for fetches from outside')
 
-  return scope.use(await openStore({ linksOf, clock, random, log }, { directory }))
+  const { directory, release } = outside.claim(purpose)
+  let keeps = false
+  scope.defer(() => release({ keeps }))
+
+  const store = scope.use(await openStore({ linksOf, clock, random, log }, { directory }))
+  // What an earlier fetch has left stays if this one fails before it begins.
+  keeps = !store.isEmpty
+  const end: UnfinishedFetch['end'] = async (outcome) => {
+    keeps = outcome === 'interrupted' && !store.isEmpty
+  }
+  return { store, unfinished: { end } }
 }
 
 type Sources = Pick<Parameters<typeof openExchange>[0], 'network' | 'findProviders' | 'findAddresses' | 'https'>
@@ -108,7 +123,7 @@ function openFetcher(
 
 function outsideOver(
   { home }: OutsideDeps,
-  { store, exchange, hints }: { store: Store; exchange: Exchange; hints: PeerInfo[] },
+  { store, unfinished, exchange, hints }: OwnStore & { exchange: Exchange; hints: PeerInfo[] },
   opened: Scope,
 ): Outside {
   // No collection runs in this store, so the lease is only a formality of its writers.
@@ -124,7 +139,9 @@ function outsideOver(
     }
 
     const signal = AbortSignal.any([full.signal, ...(options.signal ? [options.signal] : [])])
-    return new OnlineContent(store, () => exchange.session(root, lease, { hints, signal, onProgress }))
+    const resumable = new ResumableFetch({ beginFetch: () => unfinished }, { root, lease, signal })
+    resumable.begin()
+    return new OnlineContent(store, () => exchange.session(root, lease, { hints, signal, onProgress }), { resumable })
   }
 
   return { contentOf, [Symbol.asyncDispose]: () => opened.close() }

@@ -71,7 +71,7 @@ async function readOutside<T>(
       )
 
     const { openPublicNetwork } = await import('./outside.ts')
-    return scope.use(await openPublicNetwork({ ...ports, settings }))
+    return scope.use(await openPublicNetwork({ ...ports, settings, purpose: `${reason} ${ref}` }))
   })
 
   const outsideResolvers: NameResolvers = {
@@ -91,5 +91,8 @@ async function readOutside<T>(
   if (pin && pin.held > 0) return await reading.run(ref, reason, { ...options, resolved }, work)
 
   await using content = await (await network()).contentOf(root, { signal, onProgress })
-  return await work(content, { ...resolved, isOutside: true }, signal)
+  return await work(content, { ...resolved, isOutside: true }, signal).catch((error: unknown) => {
+    content.noteFailure?.(error)
+    throw error
+  })
 }

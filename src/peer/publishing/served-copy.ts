@@ -3,7 +3,7 @@
 import { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
 import { PinsError } from '../../content/pins/errors.ts'
-import type { Reservation } from '../../content/pins/room.ts'
+import type { Pins } from '../../content/pins/pins.ts'
 import { spaceFor, spareOf } from '../../content/store/disk-space.ts'
 import type { HeldCount, Lease } from '../../core/ports.ts'
 import { formatSize } from '../../core/units.ts'
@@ -136,7 +136,7 @@ export class ServedCopies {
   }
 
   /** Throws NO_ROOM. */
-  #reserveCapacity(id: string, neededBytes: number, lease: Lease): Reservation | undefined {
+  #reserveCapacity(id: string, neededBytes: number, lease: Lease): ReturnType<Pins['reserve']> {
     // A member without capacity holds no replicas, and only its disk limits what it serves. A repair adds nothing.
     const { capacity } = this.#deps.config()
     if (capacity === 0 || neededBytes === 0 || this.isKept(id)) return undefined

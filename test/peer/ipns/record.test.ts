@@ -12,8 +12,8 @@ import { makeIpnsRecord, verifyIpnsRecord } from '../../../src/core/ipns-record.
 import { equalRights } from '../../../src/core/rights.ts'
 import { envelopesOf } from '../../../src/network/p2p/envelopes.ts'
 import { newIdentity, peerIdOf } from '../../../src/network/p2p/identity.ts'
-import { encodeKey, nextSequence, storedKeyOf } from '../../../src/peer/ipns/record.ts'
 import { openKey, sealKey } from '../../../src/peer/ipns/sealing.ts'
+import { encodeKey, nextSequence, storedKeyOf } from '../../../src/peer/node/ipns/record.ts'
 
 const pemOf = (type, options) => generateKeyPairSync(type, options).privateKey.export({ format: 'pem', type: 'pkcs8' })
 const siblingOf = (state, author = 'admin') => ({

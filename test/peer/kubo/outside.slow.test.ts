@@ -118,3 +118,28 @@ test('without the option the open network is not asked, and the error names it',
   await assert.rejects(member.pinAdd(cid), { code: 'NO_PROVIDERS', message: /the option 'public'/ })
   assert.equal(await sentBy(stranger), 0)
 })
+
+test('a pin that a stop has interrupted resumes after the restart, and gc deletes what is not resumed', async (t) => {
+  const { stranger, address, path, start, member: first } = await memberAndStranger(t)
+  const cids = [(await stranger.add(bytesOf(12 * MiB, 1))).cid, (await stranger.add(bytesOf(12 * MiB, 2))).cid]
+  const settings = { 'public.bootstrap': [address] }
+
+  let member = first
+  for (const cid of cids) {
+    const halfway = Promise.withResolvers()
+    const closing = halfway.promise.then(() => member.close())
+    const onProgress = ({ phase, done }) => phase === 'fetching' && done > 6 * MiB && halfway.resolve()
+    await member.config('limit.download', '4MB')
+    await assert.rejects(member.pinAdd(cid, { public: true, onProgress }), { code: 'STOPPING' })
+    await closing
+    member = await start('member', settings)
+  }
+
+  const sentBefore = await sentBy(stranger)
+  await member.pinAdd(cids[0], { public: true })
+  assert.ok((await sentBy(stranger)) - sentBefore < 9 * MiB)
+
+  assert.equal((await readdir(path('member/outside'))).length, 1)
+  await member.gc()
+  assert.deepEqual(await readdir(path('member/outside')), [])
+})

@@ -2,13 +2,13 @@
 //
 // Writes need no majority, so that a lone admin can keep a name alive. Concurrent values (*siblings*) are merged on
 // reading. The record's key is the IPNS name and not the label, so that no merge has to choose between two secret keys.
-import type { Found } from '../../content/records/types.ts'
-import { descending } from '../../core/ipns-record.ts'
-import { limits } from '../../core/limits.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Rights } from '../../core/rights.ts'
-import { bytes, count, flag, list, map, maybe, message, peerId, row, type TypeOf, text } from '../../core/shapes.ts'
-import { NodeError } from '../home/errors.ts'
+import type { Found } from '../../../content/records/types.ts'
+import { descending } from '../../../core/ipns-record.ts'
+import { limits } from '../../../core/limits.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Rights } from '../../../core/rights.ts'
+import { bytes, count, flag, list, map, maybe, message, peerId, row, type TypeOf, text } from '../../../core/shapes.ts'
+import { NodeError } from '../../home/errors.ts'
 import { ipnsLimits } from './limits.ts'
 
 const sealedKey = map('encrypted key', {

@@ -1,11 +1,11 @@
 // Lists the records of IPNS keys (record.ts). An open peer is the only admin of a cluster of one.
-import type { Abortable } from '../../base/abort.ts'
-import type { Records } from '../../content/records/records.ts'
-import type { Found } from '../../content/records/types.ts'
-import { type Concluded, joinReads, mapRead, pagesBelow } from '../../core/inconclusive.ts'
-import { ipnsKeyPrefix } from '../../core/ipns-name.ts'
-import type { PeerId } from '../../core/peer.ts'
-import { equalRights, type Rights } from '../../core/rights.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Records } from '../../../content/records/records.ts'
+import type { Found } from '../../../content/records/types.ts'
+import { type Concluded, joinReads, mapRead, pagesBelow } from '../../../core/inconclusive.ts'
+import { ipnsKeyPrefix } from '../../../core/ipns-name.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { equalRights, type Rights } from '../../../core/rights.ts'
 import { type StoredKey, storedKeyOf } from './record.ts'
 
 export interface ListedKey extends StoredKey {

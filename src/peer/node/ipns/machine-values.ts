@@ -1,12 +1,12 @@
 // The values of the members' own IPNS names (`self`), as records. The DHT forgets a value two days after its machine has
 // gone offline, but every member must know for longer what content those names count on.
-import type { Abortable } from '../../base/abort.ts'
-import type { Records } from '../../content/records/records.ts'
-import type { Found } from '../../content/records/types.ts'
-import { acceptPartial, type Concluded, joinReads, mapRead, pagesBelow } from '../../core/inconclusive.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Members } from '../../network/members/members.ts'
-import type { Ipns } from '../../network/routing/ipns.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Records } from '../../../content/records/records.ts'
+import type { Found } from '../../../content/records/types.ts'
+import { acceptPartial, type Concluded, joinReads, mapRead, pagesBelow } from '../../../core/inconclusive.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Members } from '../../../network/members/members.ts'
+import type { Ipns } from '../../../network/routing/ipns.ts'
 
 const prefix = 'ipns-self/'
 
