@@ -16,6 +16,7 @@ const remedy = object({
         'nameZone',
         'printKit',
         'keepKey',
+        'exportKey',
       ],
       ...['replaceKey', 'addAgain', 'restoreVersion', 'restoreHome', 'rejoin', 'repair', 'decide', 'inspect'],
     ] as const,

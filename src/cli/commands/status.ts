@@ -7,6 +7,7 @@ import * as memberAdvice from '../../advice/members.ts'
 import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../core/units.ts'
+import { isAboutIpns } from '../../peer/health/findings/causes.ts'
 import { waitingText } from '../../peer/health/findings/sentences.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { mountLine } from '../../peer/mounts/text.ts'
@@ -90,7 +91,7 @@ export function shortText(status: Status, { isTerminal = false } = {}): string {
   if (safety?.mend) lines.push(`  ${safety.mend}`)
 
   if (status.problems && troubles.length > 0) lines.push(troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:')
-  lines.push(...troubles, ...offSiteLines(status, offSiteShown), ...kitLines(status))
+  lines.push(...troubles, ...offSiteLines(status, offSiteShown), ...kitLines(status), ...ipnsLines(status))
   for (const notice of status.notices ?? []) lines.push(`note: ${notice}`)
 
   if (status.leaving) lines.push(`this machine is leaving the cluster; '${commands.leave()}' finishes that`)
@@ -172,6 +173,12 @@ function kitLines({ problems = [], findings = [] }: Status): string[] {
   if (isVerdict || isAmongProblems) return []
 
   return [oneLine(`${kit.message}; ${kit.mend}`)]
+}
+
+/** The findings about IPNS keys and names that the verdict does not state. */
+function ipnsLines({ safety, findings = [] }: Status): string[] {
+  const unstated = findings.filter((finding) => isAboutIpns(finding) && !safety?.message.includes(finding.message))
+  return unstated.map(({ message, mend }) => oneLine(`${message}; ${mend}`))
 }
 
 /** The lines about missing off-site copies, except one that the verdict has reported already. */

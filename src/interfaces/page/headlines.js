@@ -80,6 +80,9 @@ const findingWords = (folder) => ({
   ignored: [`Ignored files in a mount of ${folder} have no copies`, ''],
   recent: [`The latest changes in ${folder} have no copies yet`, ''],
   keyEnded: ['An access key has stopped working'],
+  ipnsKeySingle: ['An IPNS key is on one machine only', 'Export it, and keep the file elsewhere.'],
+  ipnsExpired: ['An IPNS name has expired', 'Start an admin machine, which renews it.'],
+  ipnsUnkept: ['An IPNS name points to content that is not pinned', ''],
 })
 
 /**

@@ -57,6 +57,8 @@ export function wayForFinding({ remedy, folder, subject }, { isAdmin }) {
       return ['Join again', to('machines', 'join')]
     case 'makePrivate':
       return folder !== undefined && isAdmin ? [`Make ${folder} private …`, to('home', 'private', folder)] : machines
+    case 'exportKey':
+      return undefined
     case 'keepKey':
     case 'replaceKey':
       return keys

@@ -58,6 +58,10 @@ export class KeyStore {
     return { value, lifetimeMs: Math.floor(lifetimeMs), ttlMs, validUntilMs, awaitsTarget, record: bytes }
   }
 
+  hasExpired({ validUntilMs }: SignedValue): boolean {
+    return validUntilMs <= this.#clock.nowMs()
+  }
+
   /** Replaces the version `before`, and encrypts the key for the present admins. */
   async write(key: IpnsKey, state: KeyState, before: Found, { signal }: Abortable): Promise<ListedKey> {
     const { records, envelopes } = this.components

@@ -300,6 +300,8 @@ function removedInfoOf(key: StoredKey): IpnsKeyInfo {
 async function infoOf(store: KeyStore, key: ListedKey, options: Abortable): Promise<IpnsKeyInfo> {
   const readers = readersOf(key).filter((peer) => store.isAdmin(peer))
   const info = { ...fieldsOf(key), copies: Math.min(readers.length, key.holders.length) }
+  if (key.signed && store.hasExpired(key.signed))
+    return { ...info, note: 'the name has expired; it is renewed when an admin that has the key is online' }
   if (!key.signed || acceptPartial(await store.mayBePublic(key.signed, options))) return info
 
   return { ...info, note: `the name is not published, because ${whyPrivate(store.components, key.signed.value)}` }

@@ -24,7 +24,7 @@ export interface KeepingDeps extends Pick<Components, 'records' | 'roots' | 'nam
 type Keeping = 'pinned' | 'trash' | 'unpinned' | 'unknown'
 
 /** Reads one record, however many pins there are. It never fails for lack of answers. */
-async function keepingOf(deps: KeepingDeps, root: CID, options: Abortable): Promise<Keeping> {
+export async function keepingOf(deps: KeepingDeps, root: CID, options: Abortable): Promise<Keeping> {
   const { records, clock } = deps
   if (impliedBytes(root)) return 'pinned'
 
@@ -139,7 +139,7 @@ async function doubtfulTargets(deps: KeepingDeps, { signal }: Abortable) {
   return { targets, isPartial }
 }
 
-function isSurelyPinned({ records, roots, isAlone }: KeepingDeps, root: CID): boolean {
+export function isSurelyPinned({ records, roots, isAlone }: KeepingDeps, root: CID): boolean {
   if (isAlone) return roots.has(root)
 
   const pin = pinOf(records.peek(pinKey(root)))

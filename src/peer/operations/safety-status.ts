@@ -4,6 +4,7 @@ import type { Status } from '../../api/peer.ts'
 import { pinSetPrefix } from '../../content/pins/pin.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Shortage } from '../../content/pins/ports.ts'
+import { isAboutIpns } from '../health/findings/causes.ts'
 import { findingInfos, problemOfVerdict, safetyOf } from '../health/findings/verdict.ts'
 import { exclusionOf } from '../health/problems/evidence.ts'
 import type { Monitor } from '../health/problems/monitor.ts'
@@ -20,12 +21,17 @@ export function verdictOf(online: Online, safety: SafetyFacts, problems: Awaited
   const exclusion = exclusionOf(online)
   const evidence = { ...safety, exclusion }
   const hasVerdict = Boolean(exclusion ?? safety.replicas)
-  if (!hasVerdict) return { verdictFields: { safety: undefined }, troubles: problems }
+  const findings = findingInfos(evidence)
+  if (!hasVerdict) {
+    // An open peer has no verdict, but its IPNS keys and names can have findings.
+    const ofIpns = findings.filter(isAboutIpns)
+    return { verdictFields: { safety: undefined, ...(ofIpns.length > 0 && { findings: ofIpns }) }, troubles: problems }
+  }
 
   const verdict = safetyOf(evidence)
   const problemInVerdict = problemOfVerdict(evidence, problems)
   return {
-    verdictFields: { safety: verdict, findings: findingInfos(evidence) },
+    verdictFields: { safety: verdict, findings },
     troubles: problems.filter((problem) => problem !== problemInVerdict),
   }
 }

@@ -10,7 +10,8 @@ import type { DiskSpace } from '../../../content/store/disk-space.ts'
 import type { Member } from '../../../core/member.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../../core/units.ts'
 import type { Findability } from '../../../network/routing/announcer.ts'
-import { problemOfVerdict, safetyOf } from '../findings/verdict.ts'
+import { isAboutIpns } from '../findings/causes.ts'
+import { findingInfos, problemOfVerdict, safetyOf } from '../findings/verdict.ts'
 import { healthLimits, healthTimes } from '../limits.ts'
 import { freeText } from '../problems/list.ts'
 import type { Problem } from '../problems/problem.ts'
@@ -93,6 +94,7 @@ function checksOf(facts: Facts): CheckResult[] {
     clockCheck(online),
     membersCheck(online),
     ...copies,
+    ...ipnsChecks(online, copies),
     ...zoneChecks(online),
     ...local,
     passedCheck('store', 'no block was found damaged or missing lately'),
@@ -115,6 +117,13 @@ function copiesCheck(online: OnlineFacts): CheckResult {
 
   const caveat = verdict.unknown ? 'not known yet' : 'not yet safe'
   return { ...verdict, message: `${caveat}: ${verdict.message}` }
+}
+
+/** A failed check for each finding about IPNS keys and names, unless the verdict is about it. */
+function ipnsChecks(online: OnlineFacts, verdicts: readonly CheckResult[]): CheckResult[] {
+  return findingInfos(online)
+    .filter((finding) => isAboutIpns(finding) && !verdicts.some(({ message }) => message === finding.message))
+    .map(({ message, mend }) => failedCheck('names', message, mend!))
 }
 
 /**

@@ -42,6 +42,8 @@ export const causes = {
   keyUnprinted: ['unsafe', 'key', 'zone'], // No recovery kit or key was printed.
   kitOutdated: ['unsafe', 'key', 'zone'], // No kit has the address of a surviving holder.
   lock: ['unsafe', 'locks', 'none'], // This machine has lost some locked content.
+  ipnsKeySingle: ['unsafe', 'key', 'machine'], // An IPNS key is on one machine, and was never exported.
+  ipnsExpired: ['unsafe', 'pins', 'none'], // No admin has renewed the record of an IPNS key in time.
   held: ['unsafe', 'changes', 'machine'], // Files wait for the user to accept or revert them.
   unshareable: ['unsafe', 'changes', 'machine'], // Some files cannot be shared.
   localChanges: ['unsafe', 'changes', 'machine'], // A receive-only directory has local changes.
@@ -65,8 +67,13 @@ export const causes = {
   ignored: ['note', 'changes', 'machine'], // A mount has ignored files.
   recent: ['note', 'changes', 'machine'], // The latest changes have no copies yet.
   keyEnded: ['note', 'key', 'none'], // An access key has stopped working.
+  ipnsUnkept: ['note', 'pins', 'none'], // No pin keeps the content of an IPNS name.
 } as const satisfies Record<string, Traits>
 export type Cause = keyof typeof causes
+
+export type IpnsCause = 'ipnsKeySingle' | 'ipnsExpired' | 'ipnsUnkept'
+
+export const isAboutIpns = ({ cause }: { cause: string }): boolean => cause.startsWith('ipns')
 
 export type CopiesCause =
   | 'uncounted'
@@ -109,6 +116,7 @@ interface MissingKey {
 /** By cause, the details of its findings. A cause that is not listed has none. */
 interface Details
   extends Record<CopiesCause, { folder: string; copies: FolderCopies }>,
+    Record<IpnsCause, { labels: readonly string[] }>,
     Record<'revoked' | 'versions', { folder: string }>,
     Record<'held' | 'unshareable', UnsharedFiles>,
     Record<'unreadable' | 'asleep', { folder: string; lost: LostFiles; copies?: FolderCopies }>,

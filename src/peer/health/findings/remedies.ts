@@ -92,6 +92,15 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
     const keep = `if no stranger can have learned its secret, run '${commands.keyKeep(id)}'; otherwise ${replace}`
     return { action: 'keepKey', text: `on an admin, ${keep}` }
   },
+  ipnsKeySingle: ({ labels }) => ({
+    action: 'exportKey',
+    text: `on an admin, save the output of '${commands.ipnsExport(labels[0]!)}' to a file, and keep that elsewhere`,
+  }),
+  ipnsExpired: () => ({ action: 'start', text: 'start an admin that has the key, which then renews the record' }),
+  ipnsUnkept: () => ({
+    action: 'repair',
+    text: `pin the content, or point the name elsewhere with '${commands.namePublish()}'`,
+  }),
   kitOutdated: forMissingKey,
   keyUnprinted: forMissingKey,
 }

@@ -146,6 +146,9 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   recent: ({ folder }) => `the latest changes in ${folder} have no copies yet`,
   lock: () => incompleteLockText,
   keyEnded: ({ key }) => `the access key ${key.name} has stopped working: ${endings[key.why]}`,
+  ipnsKeySingle: ({ labels }) => `only one machine has ${ipnsText('key', labels)}, and there is no exported copy`,
+  ipnsExpired: ({ labels }) => `the record has expired for ${ipnsText('name', labels)}, which nobody can resolve now`,
+  ipnsUnkept: ({ labels }) => `no pin keeps the content of ${ipnsText('name', labels)}`,
 
   kitOutdated: (finding, context) =>
     `no recovery kit for ${keylessFolders(finding, context)} has the current address of a machine whose copy would survive the loss of ${lostPlace(finding)}`,
@@ -193,6 +196,13 @@ export function waitingText({ pins, folders = 0, reasons }: Shortage, noun = 'pi
   const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
 
   return `${subject} ${verb} fewer copies than wanted, and no more can be made for now (${why.join(' · ')})`
+}
+
+/** For example `the IPNS key 'www'`, or `the IPNS keys 'a', 'b', 'c' and 2 more`. */
+function ipnsText(noun: 'key' | 'name', labels: readonly string[]): string {
+  const shown = labels.slice(0, 3).map((label) => `'${label}'`)
+  const more = labels.length > shown.length ? ` and ${labels.length - shown.length} more` : ''
+  return `the IPNS ${labels.length === 1 ? noun : `${noun}s`} ${shown.join(', ')}${more}`
 }
 
 const countedIfAny = (count: number, noun: string): string => (count > 0 ? counted(count, noun) : '')

@@ -179,6 +179,11 @@ const translations: { [C in Cause]: Translation<C> } = {
 
   // An access key that has stopped working does not affect what the loss of a machine would destroy.
   keyEnded: {},
+
+  // `risk` checks IPNS keys itself, and no wait brings any of these to an end.
+  ipnsKeySingle: {},
+  ipnsExpired: {},
+  ipnsUnkept: {},
 }
 
 function translationOf<C extends Cause>({ cause }: Finding<C>): Translation<C> {

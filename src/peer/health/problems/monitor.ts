@@ -11,6 +11,7 @@ import type { Online, OnlineDeps } from '../../node/online.ts'
 import { lockedHere } from '../../operations/folders/locked.ts'
 import type { Operations } from '../../operations/in-flight.ts'
 import { Alerts } from '../alerts/alerts.ts'
+import { ipnsFindings } from '../findings/ipns.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { safetyFacts } from '../safety-facts.ts'
 import { allowedMs, seenAgoMs } from './absence.ts'
@@ -166,7 +167,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
    * member.
    */
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
-    const { store, config } = this.#deps
+    const { store, config, clock } = this.#deps
     const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
     const mounts = this.#deps.mounts().all()
     const mountInfos = mounts.map(({ info }) => info)
@@ -174,7 +175,11 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const copies = await safetyFacts(online, own, options)
     const hasLooseBlocks = !store.loose.isEmpty
 
-    const lapses = await this.#lapses.find(online, options)
+    const [lapses, ofIpns] = await Promise.all([
+      this.#lapses.find(online, options),
+      ipnsFindings({ components: online.components, store, clock }, options),
+    ])
+    lapses.push(...ofIpns)
     const hasIncompleteLock = lockedHere(online.components).some(({ incomplete }) => incomplete)
     if (hasIncompleteLock) lapses.push({ cause: 'lock' })
 
