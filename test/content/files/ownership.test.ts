@@ -152,6 +152,21 @@ for (const profile of [unixfsV1, unixfsV0])
     assert.deepEqual([namesIn(mirror), deps.stored.asked.length], [['edited'], 2])
   })
 
+test("a read error fails the run, and does not make a file the user's", async (context) => {
+  const { add, get, mirror } = await siteOf(context)
+  const empty = await add({})
+  await get(await add(first), mirror)
+  upkeep['a new mode'](mirror)
+
+  const failure = Object.assign(new Error('bad sector'), { code: 'EIO' })
+  const { mock } = context.mock.method(fs, 'open', (...given) => given.at(-1)(failure))
+  await assert.rejects(get(empty, mirror), { code: 'DISK_FAILED' })
+  mock.restore()
+
+  await get(empty, mirror)
+  assert.deepEqual(namesIn(mirror), [])
+})
+
 test('whenever a run is killed, the next removes what it has written', async (context) => {
   for (const isUpdate of [false, true])
     for (let writesMax = 0, isKilled = true; isKilled; writesMax++) {

@@ -1,8 +1,8 @@
 // Gathers from the disk the evidence that `decideOwner` asks for. Every kind of mirror asks here before it deletes or
-// replaces a file. A file that cannot be compared is the user's.
+// replaces a file.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { missingBlock, useFallback } from '../../../base/failures.ts'
+import { codeOf } from '../../../base/errors.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { addPath, discardingWriter } from '../add/add.ts'
 import { isSameContent } from '../read/diff.ts'
@@ -14,7 +14,7 @@ import { type Claim, decideOwner } from './ownership.ts'
 
 /**
  * The mark of the file or symbolic link at `path` if it is potluck's. The verdict holds only while it has that mark.
- * `reader` may lack the blocks of the claimed contents.
+ * `reader` may lack the blocks of the claimed contents. Throws if the disk fails, since a retry may still tell.
  */
 export async function ownMarkAt(
   reader: BlockReader,
@@ -38,13 +38,18 @@ export async function ownMarkAt(
   return ownership.owner === 'potluck' && isUnchanged ? mark : undefined
 }
 
-async function isProvenEqual(reader: BlockReader, cid: CID, path: string, { signal }: Abortable): Promise<boolean> {
-  const isEqual =
-    (await isOnDisk(reader, cid, path, { signal }).catch(missingBlock)) ??
-    (await hashesTo(cid, path, { signal }).catch(useFallback))
-
-  signal?.throwIfAborted()
-  return isEqual === true
+async function isProvenEqual(reader: BlockReader, cid: CID, path: string, options: Abortable): Promise<boolean> {
+  try {
+    return await isOnDisk(reader, cid, path, options).catch((error: unknown) => {
+      options.signal?.throwIfAborted()
+      if (codeOf(error) === 'DISK_FAILED') throw error
+      return hashesTo(cid, path, options)
+    })
+  } catch (error) {
+    // A file that the user has made unreadable, or is changing now, is the user's.
+    if (['PERMISSION', 'NOT_FOUND_PATH', 'FILE_CHANGED'].includes(codeOf(error) ?? '')) return false
+    throw error
+  }
 }
 
 /** Needs no block, so it works after the content was collected, if that was added with one of the usual profiles. */

@@ -92,7 +92,9 @@ async function adopt(
   if ((hasMode && hasTime) || originals.has(path)) return false
 
   const isOwners =
-    isPlaced || stats.isDirectory() || (await ownMarkAt(content, path, [{ cid }], { signal })) !== undefined
+    isPlaced ||
+    stats.isDirectory() ||
+    (await ownMarkAt(content, path, [{ cid }], { signal }).catch(useFallback)) !== undefined
   if (isOwners) await setAttributes(path, { mode, mtimeMs })
   return isOwners
 }

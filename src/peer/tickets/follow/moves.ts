@@ -3,6 +3,7 @@
 // A parked file has its content's key in its name, and so the update after a crash finds it again.
 import { dirname, join } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import { useFallback } from '../../../base/failures.ts'
 import { describe, makeFolders, moveNew, readFolder, removeFolder, rename } from '../../../content/files/system/disk.ts'
 import { linksBesidesPieces } from '../../../content/files/write/leaf-groups.ts'
 import type { MissingEntry } from '../../../content/files/write/missing.ts'
@@ -33,7 +34,10 @@ export async function withMoves(versions: Versions, changes: readonly Change[]):
     const paths = candidates.get(keyOf(cid)) ?? []
 
     for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
-      const mark = usedPaths.has(path) ? undefined : await ownMarkAt(content, path, [{ cid }], { signal })
+      if (usedPaths.has(path)) continue
+
+      // What cannot be read is downloaded instead.
+      const mark = await ownMarkAt(content, path, [{ cid }], { signal }).catch(useFallback)
       if (mark === undefined) continue
 
       usedPaths.add(path)
