@@ -59,6 +59,7 @@ test('on a desktop: create a cluster, share a private folder, start at login', {
   await page.getByLabel('Private').check()
   await check('share')
   await press('Add <b>diary')
+  await page.getByText(/^potluckkey1-/).waitFor()
   const key = await page.getByText(/^potluckkit1-/).textContent()
   assert.ok(await page.getByRole('button', { name: 'Done' }).isDisabled())
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('Save as a file').click()])

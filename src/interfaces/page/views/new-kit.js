@@ -3,6 +3,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
 import { Dialog } from '../parts/dialog.js'
 import { Option } from '../parts/fields.js'
 import { QrCode } from '../parts/qr.js'
@@ -26,9 +27,27 @@ export function SpareKeyDialog({ name, names, onClose }) {
   if (kit === undefined) return null
   if (kit === null) return html`<${RecoveryKeyDialog} name=${name} onClose=${onClose} />`
 
+  return html`<${FirstKitDialog} name=${name} kit=${kit} names=${names} onClose=${onClose} />`
+}
+
+/**
+ * The page also has the folder's own key, because a kit counts only if it has the address of a machine with a copy, and
+ * there may be none yet.
+ * @param {{ name: string, kit: KitCreated, names: (peers: string[]) => string, onClose: () => void }} props
+ */
+function FirstKitDialog({ name, kit, names, onClose }) {
+  /** @type {ReturnType<typeof useAnswer<{ key: string }>>} */
+  const { value } = useAnswer('folder/key', { name, preview: true })
+
+  const confirmStored = async () => {
+    if (value) await ask('folder/key', { name })
+    onClose()
+  }
+  const folderKey = value && { name, key: value.key }
+
   return html`
     <${Dialog} title=${`Print the recovery kit for ${name}`} onClose=${onClose}>
-      <${NewKit} kit=${kit} names=${names} onDone=${onClose} />
+      <${NewKit} kit=${kit} folderKey=${folderKey} names=${names} onDone=${confirmStored} />
     <//>
   `
 }
@@ -44,16 +63,24 @@ async function firstKit(folder) {
   return isCovered ? null : await ask('kit/create', { preview: true })
 }
 
-/** @param {{ kit: KitCreated, names: (peers: string[]) => string, onDone: () => void }} props */
-export function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, unreached }, names, onDone }) {
+/**
+ * @param {object} props
+ * @param {KitCreated} props.kit
+ * @param {{ name: string, key: string }} [props.folderKey]
+ * @param {(peers: string[]) => string} props.names
+ * @param {() => unknown} props.onDone
+ */
+export function NewKit({ kit, folderKey, names, onDone }) {
+  const { id, key, machine, maker, created, folders, localOnly, unreached } = kit
   const [isStored, setStored] = useState(false)
 
   const confirmStored = async () => {
     // The peer then counts the kit as printed, and stops warning that the folders cannot be recovered.
     await ask('kit/confirm', { id })
-    onDone()
+    await onDone()
   }
-  const keyFileUrl = `data:text/plain;charset=utf-8,${encodeURIComponent(`${key}\n`)}`
+  const folderKeyNote = folderKey ? `\nRecovery key of the folder ${folderKey.name}\n${folderKey.key}\n` : ''
+  const keyFileUrl = `data:text/plain;charset=utf-8,${encodeURIComponent(`${key}\n${folderKeyNote}`)}`
 
   return html`
     <div class="form kit">
@@ -74,6 +101,7 @@ export function NewKit({ kit: { id, key, machine, maker, created, folders, local
           To restore, install potluck on any machine, run <code>potluck start --open</code> and choose “Restore from a kit”. The key up
           to its period is enough if you also give the address of a machine that holds the folders.
         </p>
+        ${folderKey && html`<p>This recovery key restores only ${folderKey.name}:</p><p class="secret">${folderKey.key}</p>`}
       </section>
       <${Option} label="I have printed or stored this kit" checked=${isStored} onChange=${setStored} />
       <div class="buttons"><${Act} disabled=${!isStored} run=${confirmStored}>Done<//></div>
