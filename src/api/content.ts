@@ -19,6 +19,7 @@ import {
   path,
   quantity,
   record,
+  retentionTime,
   type TypeOf,
   text,
   word,
@@ -36,7 +37,7 @@ export const keeping = {
   wait: optional(
     copies('wait until this many members hold all of the content; default: until it is durable on this peer'),
   ),
-  expiresMs: optional(quantity('future', 'expiry time of the pin, milliseconds since 1970; default: never')),
+  expiresMs: optional(retentionTime('future', 'expiry time of the pin, milliseconds since 1970; default: never')),
 }
 
 /** The option that limits the size of fetched content. */

@@ -270,6 +270,7 @@ const answer = rows('answer', 'kind', {
     doubt: maybe(doubt),
     onOneSite: maybe(list('list of content', onOneSite, limits.oneSiteListed)),
     backlog: maybe(backlog),
+    hasSinglePins: flag,
   },
   /** One byte for each block: 1 if it is there. */
   has: { ...head, present: bytes('list of answers', groupLimits.blocksProbed) },

@@ -295,6 +295,7 @@ test('messages survive encoding and decoding, and malformed ones are refused cle
       reasons: [{ why: 'no room', pins: 3, cause: 'room', copies: 1, sets: ['f'], down: [] }],
       pins: 4,
       isCopying: true,
+      hasSinglePins: true,
       doubt: 'records',
       backlog: {
         shortPins: 1,

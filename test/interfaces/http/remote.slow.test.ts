@@ -17,7 +17,7 @@ const localOperations = [
   ...['get', 'gc', 'verify', 'pinOrphans', 'wait', 'events', 'doctor', 'config', 'stop', 'stopCheck', 'ui', 'setup'],
   ...['peers', 'connect', 'members', 'machines', 'invite', 'friendPreview', 'join', 'joinPreview', 'leave'],
   ...['forget', 'recover', 'role', 'rotate', 'names.policy', 'names.publish'],
-  ...['ipns.create', 'ipns.import', 'ipns.export', 'ipns.list', 'ipns.remove'],
+  ...['ipns.create', 'ipns.import', 'ipns.export', 'ipns.list', 'ipns.remove', 'ipns.restore'],
   ...['send', 'sendTo', 'follows', 'publish', 'publishAll', 'publishList', 'unpublish', 'provide', 'importKubo'],
 ]
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { shortText } from '../../../src/cli/commands/status.ts'
 import { bytesOf, clusterOf, eventually, MiB } from '../../twins/cluster.ts'
+import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
 const says = (machine, pattern) =>
   eventually(`status says ${pattern}`, async () => pattern.test(shortText(await machine.peer.status())))
@@ -33,3 +34,17 @@ for (const sizeBytes of [10, 3 * MiB])
     await anna.peer.pinRemove(cid)
     await says(anna, /^safe: /)
   })
+
+test('every member knows of a pin with one copy, also one that does not store its record', async () => {
+  using machines = await simulatedCluster(5)
+  await machines.call(machines[0].peer.add(contentOf('only once'), { copies: 1, wait: 1 }))
+  await machines.run(30_000)
+
+  for (const { peer } of machines) {
+    const { findings } = await machines.call(peer.status())
+    assert.deepEqual(
+      findings.map(({ cause }) => cause),
+      ['oneCopy'],
+    )
+  }
+})

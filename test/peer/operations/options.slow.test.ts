@@ -301,6 +301,18 @@ const rows = {
   'add ignore': changesCid({ ignore: ['file'] }),
   'add preserveMode': changesCid({ preserveMode: true }),
   'add preserveMtime': changesCid({ preserveMtime: true }),
+  async 'add expiresWith'({ peer, isOpen }) {
+    const name = randomUUID()
+    const add = (options) => peer.add(chunks(text()), { expiresMs: Date.UTC(2100, 5, 15), ...options })
+    if (isOpen) return await refusedWithoutCluster(add, { expiresWith: name })
+
+    const waitOf = async (options) => {
+      const { cid } = await add(options)
+      await peer.names.set(name, cid)
+      return (await peer.status(cid)).waitsFor
+    }
+    assert.deepEqual([await waitOf({}), await waitOf({ expiresWith: name })], [name, undefined])
+  },
   async 'add reference'(context) {
     const path = join(tree(), 'large')
     writeFileSync(path, randomBytes(200_000))
@@ -433,6 +445,10 @@ const rows = {
   async 'ipns.import ttlMs'(context) {
     const { name } = await importedKey(context, { ttlMs: 7_000 })
     assert.equal((await context.peer.names.resolve(name)).ttlMs, 7_000)
+  },
+  async 'ipns.list removed'({ peer }) {
+    const { key } = await peer.ipns.remove((await peer.ipns.create(randomUUID())).key)
+    assert.ok((await all(peer.ipns.list({ removed: true }))).some((removed) => removed.key === key))
   },
   'ipns.list partial': whenCutOff((peer, options) => all(peer.ipns.list(options)), { partial: true }, acceptsFewer),
 }

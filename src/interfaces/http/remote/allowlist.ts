@@ -15,7 +15,7 @@ const nameWriteOptions = ['w', 'strict', 'ifVersion']
  * body, but not as a string, which could be a path on this machine.
  */
 const allowed: Readonly<Record<string, readonly string[]>> = {
-  add: [...pinOptions, 'profile', 'pin', 'onlyHash'],
+  add: ['expiresWith', ...pinOptions, 'profile', 'pin', 'onlyHash'],
   cat: ['ref', 'offset', 'length'],
   ls: ['ref', 'recursive'],
   diff: ['old', 'new'],

@@ -94,8 +94,8 @@ test('an upload link allows only uploads, and a download link accepts none', asy
   assert.ok(page.includes('party') && !/<i>|Secret|photos/.test(page))
   assert.equal((await visit(`${url}/Secret.jpg`, { method: 'DELETE' }))[0], 405)
   assert.equal((await visit(url, { method: 'POST', body: 'text' }))[0], 400)
-  for (const name of ['', '..%2fup', '%ff']) assert.equal((await put(url, name, 'x'))[0], 400, name)
-  for (const name of ['.potluckignore', 'notes.db-wal', 'a%0Ab', 'a%5Cb', 'x%E2%80%AEgpj.exe', 'n'.repeat(256)])
+  for (const name of ['', '..%2fup', '%f']) assert.equal((await put(url, name, 'x'))[0], 400, name)
+  for (const name of ['.potluckignore', '%ff', 'notes.db-wal', 'a%0Ab', 'a%5Cb', 'x%E2%80%AEgpj.exe', 'n'.repeat(256)])
     assert.equal((await put(url, name, 'x'))[0], 422, name)
   assert.equal((await post(url, [['../up', 'x']]))[0], 422)
   assert.equal(

@@ -97,6 +97,7 @@ const rows: Record<string, Row> = {
   'ipns.list': ['members'],
   'names.publish with a key': ['admins', ({ cid }) => [cid, { key: 'none' }], 'KEY_UNKNOWN'],
   'ipns.remove': ['admins', () => ['www']],
+  'ipns.restore': ['admins', () => ['www']],
   'folders.create': ['members', ({ own }) => [`${own}-bare`]],
   'folders.open': ['members', (context) => [`${context.own}-bare`, directory(context, 'opened')]],
   'folders.share': ['members', (context) => [directory(context, context.own)]],
