@@ -37,3 +37,18 @@ for (const isPrivate of [false, true]) {
     await laptop.folders.remove('photos', { yes: true })
   })
 }
+
+test('a directory that only sends is not taken to have what others have added', async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-removal-'))
+  await writeFile(join(directory.path, 'photo'), 'from the camera')
+  await using laptop = await temporary({ name: 'laptop' })
+  await using nas = await invited(laptop)
+  await laptop.folders.share(directory.path, { name: 'photos', mode: 'send' })
+  await laptop.wait()
+
+  await nas.folders.put('photos', 'upload', Buffer.from('in no directory'))
+  for (const peer of [nas, laptop, nas]) await peer.wait()
+
+  assert.match(await lossAt(laptop), /^1 file of photos/)
+  assert.match(await lossAt(nas), /on laptop/)
+})

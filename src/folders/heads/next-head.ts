@@ -35,7 +35,8 @@ export class NextHead {
   read({ isFirst }: { isFirst: boolean }): Reading {
     const root = this.#folder.state.cid
     const diskStatus = this.#folder.disk.status()
-    const { files, bytes, why } = diskStatus.missing
+    const { files, bytes } = diskStatus.missing
+    const why = this.#folder.options.mode === 'send' ? 'it only sends its own changes' : diskStatus.missing.why
     const trouble = diskStatus.why ?? diskStatus.failure
 
     const replica: Reading['replica'] = { ...this.#folder.replication.head() }

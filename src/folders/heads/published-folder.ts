@@ -4,10 +4,10 @@ import type { Activity } from '../../base/activity.ts'
 import type { Head } from '../registry/records.ts'
 import type { Pushes } from '../replication/pushes.ts'
 import type { SharedState } from '../state/state.ts'
-import type { FolderDisk } from '../types.ts'
+import type { FolderDisk, FolderMode } from '../types.ts'
 
 export interface PublishedFolder {
-  readonly options: { name: string; id: string }
+  readonly options: { name: string; id: string; mode?: FolderMode }
   readonly state: SharedState
   readonly activity?: Activity | undefined
   readonly disk: FolderDisk

@@ -42,8 +42,8 @@ export async function storedOnlyFiles(folder: OpenFolder, options: Abortable): P
 }
 
 /** A head does not say which files are missing, and is the same for a lean directory as for a partial one. */
-function isWholeDirectory({ keeps, files, trouble }: Head): boolean {
-  return keeps !== 'files' && files === 0 && trouble === undefined
+function isWholeDirectory({ keeps, files, why, trouble }: Head): boolean {
+  return keeps !== 'files' && files === 0 && why === undefined && trouble === undefined
 }
 
 /** Undefined if that machine's state cannot be read. */

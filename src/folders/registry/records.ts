@@ -66,6 +66,7 @@ export interface Head {
   /** The number of files that are not on the machine's disk yet. */
   files: number
   bytes: number
+  /** Also set for a directory that only sends, and so does not count what it lacks. */
   why: string | undefined
   /** The machine stores all content of its state, including every version. */
   isWhole: boolean
