@@ -13,8 +13,11 @@ interface Subject {
   signal: AbortSignal | undefined
 }
 
-/** Aborts for these reasons are not the user's decision to do without the content. */
-const interruptingCodes = new Set<string | undefined>(['STOPPING', 'TIMED_OUT'])
+/**
+ * Aborts for these reasons are not the user's decision to do without the content. A caller also goes away on
+ * `--timeout` and with a dropped SSH session, and after Ctrl-C it has been told that it can resume.
+ */
+const interruptingCodes = new Set<string | undefined>(['STOPPING', 'TIMED_OUT', 'CLIENT_GONE'])
 
 /** `abortReason` is undefined unless the operation's signal has aborted. Pure. */
 export function outcomeOf(error: unknown, abortReason: unknown): Outcome {

@@ -5,6 +5,7 @@ import { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { streamOf } from '../../../src/lab/sim/peer/program.ts'
+import { NodeError } from '../../../src/peer/home/errors.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
 test('an add without a pin, and a CAR, survive automatic collections', async () => {
@@ -44,6 +45,15 @@ test('an interrupted pin keeps what it has fetched, as its error says', async ()
   const { error, isKept } = await afterFailure((peer, cid) => peer.pinAdd(cid))
 
   assert.match(error.message, /3 blocks \(.*\) fetched so far will be reused/)
+  assert.equal(isKept, true)
+})
+
+test('a pin whose caller went away keeps what it has fetched', async () => {
+  const { isKept } = await afterFailure((peer, cid) => {
+    const controller = new AbortController()
+    const onProgress = ({ done }) => done > 2_000_000 && controller.abort(new NodeError('CLIENT_GONE', 'it went away'))
+    return peer.pinAdd(cid, { signal: controller.signal, onProgress })
+  })
   assert.equal(isKept, true)
 })
 
