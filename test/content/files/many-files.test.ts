@@ -83,7 +83,8 @@ test('stats are returned in the order of the paths', async () => {
 
 test('a batch adds small files as individual adds would, and leaves other files out', async () => {
   await using root = await folder()
-  const texts = ['', 'one', 'x'.repeat(limits.inlineBytesMax), 'x'.repeat(limits.inlineBytesMax + 1)]
+  // No size is one that a database can have: a process that has embedded a peer leaves such files out.
+  const texts = ['1', 'one', 'x'.repeat(limits.inlineBytesMax - 1), 'x'.repeat(limits.inlineBytesMax + 1)]
   const paths = texts.map((_, at) => join(root.path, `${at}`))
   for (const [at, path] of paths.entries()) await writeFile(path, texts[at]!)
   const run = new AddRun(discardingWriter, { profile: defaultProfile })

@@ -79,7 +79,7 @@ test('every operation answers as it is described', async () => {
     invite: {},
     rotate: {},
     verify: {},
-    'pin/rm': { ref: cid },
+    'pin/rm': { ref: cid, force: true },
     gc: {},
   }
   for (const [path, args] of Object.entries(calls)) assert.equal((await ask(path, args)).status, 200, path)

@@ -41,6 +41,7 @@ export const neutral = {
   options: [
     'cwd',
     'expiresMs',
+    'expiresWith',
     'password',
     'name',
     'upload',

@@ -41,6 +41,7 @@ function cluster(others: Member[], partitions = { left: 0, keys: 0 }): Cluster {
     drained: () => partitions.left === 0,
     status: () => ({ partitionsToHandOver: partitions.left, keys: partitions.keys }),
     local: () => Array.from({ length: partitions.keys }, () => ({ key: 'name/photos' })),
+    votes: { stateWithout: () => 'available' },
   }
   const ledger = { state: {}, hasRoles: false, roleOf: () => 'admin', standingOf: () => undefined, admitted: () => [] }
   return { members, records, pins: fakePins, ledger, vault: () => undefined } as unknown as Cluster

@@ -81,8 +81,9 @@ beforeEach(() => {
 
 test('a member passes the pin request to its cluster, with all options and the size', async () => {
   const expiresMs = clock.nowMs() + 1_000
-  const info = await pinContent(pinning(), cid, { copies: 2, expiresMs, offload: true }, {})
-  assert.deepEqual(fakePins.asked, [{ what: 'pin', copies: 2, sizeBytes: 23, expiresMs, offload: true }])
+  const options = { copies: 2, expiresMs, offload: true, label: 'trip', defaultLabel: 'photos' }
+  const info = await pinContent(pinning(), cid, options, {})
+  assert.deepEqual(fakePins.asked, [{ what: 'pin', sizeBytes: 23, ...options }])
   assert.deepEqual([info.cid, info.copies, info.held, info.size], [String(cid), 2, 0, 23])
   assert.deepEqual(copiesAdded(info), { copies: 2, held: 0 })
 })
