@@ -5,14 +5,12 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { walkDag } from '../../content/files/read/dag.ts'
-import { PinsError } from '../../content/pins/errors.ts'
 import { spareOf } from '../../content/store/disk-space.ts'
 import { openStore, type Store } from '../../content/store/open.ts'
 import { inlineBytes } from '../../core/block.ts'
 import type { PeerInfo } from '../../core/peer.ts'
 import type { BlockStore, Lease, UnfinishedFetch } from '../../core/ports.ts'
 import type { Progress, Reporting } from '../../core/progress.ts'
-import { formatSize } from '../../core/units.ts'
 import { type Exchange, openExchange } from '../../network/exchange/exchange.ts'
 import { newIdentity } from '../../network/p2p/identity.ts'
 import { openHost } from '../../network/p2p/open-host.ts'
@@ -25,8 +23,11 @@ import type { Config } from '../home/config.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import { type Content, OnlineContent } from '../operations/content.ts'
 import { ResumableFetch } from '../operations/resumable-fetch.ts'
+import { watchRoom } from './room.ts'
 
 export interface OutsideDeps extends Pick<OnlineDeps, 'home' | 'outside' | 'linksOf' | 'clock' | 'random' | 'log'> {
+  /** Of the member's store, the fetch may only free space. */
+  store: Pick<Store, 'room'>
   settings: Pick<Config, 'public.bootstrap' | 'limit.download'>
   /** A fetch with the same purpose as an unfinished one resumes it. */
   purpose: string
@@ -122,7 +123,7 @@ function openFetcher(
 }
 
 function outsideOver(
-  { home }: OutsideDeps,
+  { home, store: memberStore }: OutsideDeps,
   { store, unfinished, exchange, hints }: OwnStore & { exchange: Exchange; hints: PeerInfo[] },
   opened: Scope,
 ): Outside {
@@ -130,11 +131,9 @@ function outsideOver(
   const lease = store.lease('fetching from outside')
 
   const contentOf: Outside['contentOf'] = async (root, options) => {
-    const roomBytes = spareOf(await home.space())
-    const full = new AbortController()
+    const full = watchRoom(memberStore.room, spareOf(await home.space()))
     const onProgress = (progress: Progress): void => {
-      if (progress.phase === 'fetching' && progress.unit === 'bytes' && progress.done > roomBytes / 2)
-        full.abort(new PinsError('NO_ROOM', `it needs its size twice, and only ${formatSize(roomBytes)} are free`))
+      full.onProgress(progress)
       options.onProgress?.(progress)
     }
 
