@@ -18,7 +18,7 @@ export async function confirmForget({ peer, signal }: OnPeer, machine: string): 
     throw new NodeError('CONFIRMATION_NEEDED', 'no machine was forgotten')
 }
 
-function strictStopText(state: NonNullable<PreviewInfo['strict']>): string {
+export function strictStopText(state: NonNullable<PreviewInfo['strict']>): string {
   const end = state === 'lost' ? `you run '${commands.recoverAcceptLoss()}'` : 'the other offline machines are back'
   return `S3 and strict writes stop until ${end}`
 }

@@ -11,6 +11,7 @@ import { isAboutIpns } from '../../peer/health/findings/causes.ts'
 import { waitingText } from '../../peer/health/findings/sentences.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { mountLine } from '../../peer/mounts/text.ts'
+import { strictStopText } from '../confirm-forget.ts'
 import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -67,6 +68,7 @@ async function showPreview(context: Context, change: string): Promise<void> {
 
   if (previewed.warning) output.say(`warning: ${previewed.warning}`)
   if (previewed.unpinned) output.say(unpinnedWarning(previewed.unpinned))
+  if (previewed.strict) output.say(`warning: ${strictStopText(previewed.strict)}`)
   await output.result(previewed, previewText(previewed))
 }
 
