@@ -1,4 +1,5 @@
-// Makes the blocks in a grace period (grace.ts) yield their space when something else needs it, and only then.
+// Makes the blocks in a grace period (grace.ts) yield their space when something else needs it, and only then. So does
+// what a write has left behind on a full disk.
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Counts } from './block-totals.ts'
@@ -7,7 +8,7 @@ import type { Grace } from './grace.ts'
 import { storeLimits } from './limits.ts'
 
 interface GraceRoomDeps {
-  grace: Pick<Grace, 'isEmpty' | 'bytes' | 'end'>
+  grace: Pick<Grace, 'isEmpty' | 'bytes' | 'end' | 'detachFromLeases'>
   counts: Pick<Counts, 'uncollectedBytes'>
   collect: () => Promise<unknown>
   log: Log
@@ -20,6 +21,7 @@ export class GraceRoom {
   #freeing: Promise<boolean> | undefined
   /** What writers may store before the space is measured again. */
   #allowedBytes = 0
+  #hasFoundDiskFull = false
 
   constructor(deps: GraceRoomDeps) {
     this.#deps = deps
@@ -48,11 +50,24 @@ export class GraceRoom {
 
   /** Called before each block is written. It returns a promise only if the writer must wait. */
   beforeWrite(sizeBytes: number): Promise<unknown> | undefined {
+    if (this.#hasFoundDiskFull) return this.#collectLeftovers()
+
     this.#allowedBytes -= sizeBytes + storeLimits.entryBytes
     if (this.#allowedBytes > 0) return undefined
 
     this.#allowedBytes = storeLimits.graceCheckBytes
     return this.#freeing || !this.#deps.grace.isEmpty ? this.make(storeLimits.graceCheckBytes) : undefined
+  }
+
+  /** A writer has failed for lack of space. Its blocks are garbage, which must not make the next write fail too. */
+  noteDiskFull(): void {
+    this.#hasFoundDiskFull = this.#deps.counts.uncollectedBytes >= storeLimits.graceCheckBytes
+    if (this.#hasFoundDiskFull) this.#deps.grace.detachFromLeases()
+  }
+
+  async #collectLeftovers(): Promise<void> {
+    this.#hasFoundDiskFull = false
+    await this.#deps.collect().catch(logged(this.#deps.log, 'make room'))
   }
 
   async #free(neededBytes: number): Promise<boolean> {

@@ -17,6 +17,7 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
+import { codeOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { type Block, impliedBytes, type LentMemory } from '../../core/block.ts'
@@ -56,7 +57,7 @@ export interface WriterDeps {
   fresh?: Pick<FreshBlocks, 'note'> | undefined
   /** Set if the written and touched blocks get a grace period. */
   grace?: Pick<Grace, 'noteWritten'> | undefined
-  room?: Pick<GraceRoom, 'beforeWrite'> | undefined
+  room?: Pick<GraceRoom, 'beforeWrite' | 'noteDiskFull'> | undefined
   /** Called when blocks may have moved from an older clone to a new one. */
   onCloned?: () => void
 }
@@ -438,6 +439,7 @@ export class StoreWriter implements BlockWriter {
 
   #fail(error: unknown): void {
     this.#failure ??= writeError(error, this.#catalog.directory)
+    if (codeOf(this.#failure) === 'STORE_FULL') this.#room?.noteDiskFull()
   }
 
   #notifyProgress(): void {

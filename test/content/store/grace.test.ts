@@ -126,3 +126,23 @@ test('a running write displaces them before the disk is full, although its lease
   }
   assert.equal(store.usage().blocks, 7)
 })
+
+test('what a write has left on a full disk is collected before the next write', async () => {
+  let isFull = false
+  const commit = async () => {
+    if (isFull) throw Object.assign(new Error('full'), { code: 'ENOSPC' })
+  }
+  await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, commit })
+  const leftovers = [large(1), large(2)]
+  await putAll(store, leftovers)
+
+  isFull = true
+  await assert.rejects(putAll(store, [large(3)]), { code: 'STORE_FULL' })
+  isFull = false
+
+  await putAll(store, [large(4)])
+  assert.deepEqual(
+    [...leftovers, large(4)].map(({ cid }) => store.has(cid)),
+    [false, false, true],
+  )
+})
