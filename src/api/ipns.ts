@@ -47,6 +47,7 @@ export const ipnsOperations = {
     summary: "Read the secret of an IPNS key, in the format of 'ipfs key export'",
     allows: 'manage',
     positional: byKey,
+    options: { dryRun: optional(flag('do not record that the key has been exported')) },
     gives: 'bytes',
   }),
   list: operation({

@@ -77,3 +77,17 @@ test('saved input is read, or refused with the cause', async () => {
   const saved = `printf '%s\\r\\n' ${shellWord(ticket)} | iconv -t UTF-16`
   assert.equal((await shell.type('guest', `${saved} | potluck get - -o got >/dev/null && cat got`)).stdout, 'a note')
 })
+
+test('a key that could not be written does not count as exported', { skip }, async () => {
+  await using shell = await Shell.open()
+  const run = (line: string) => shell.type('desk', line)
+  await shell.machine('desk')
+  await shell.leaveRunning('desk', 'potluck start', /is ready/)
+  await run('potluck ipns create www')
+
+  assert.equal((await run('potluck ipns export www > /dev/full')).code, 1)
+  assert.match((await run('potluck status')).stdout, /no exported copy/)
+
+  assert.equal((await run('potluck ipns export www > www.key')).code, 0)
+  assert.doesNotMatch((await run('potluck status')).stdout, /no exported copy/)
+})

@@ -59,7 +59,10 @@ const registerKeys: Register = (ipns) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       if (process.stdout.isTTY) throw new NodeError('REQUEST_INVALID', 'a key is binary; redirect the output to a file')
 
-      for await (const bytes of peer.ipns.export(name, { signal })) await output.bytes(bytes)
+      for await (const bytes of peer.ipns.export(name, { dryRun: true, signal })) await output.bytes(bytes)
+
+      // The key counts as exported only now that it has been written.
+      await Array.fromAsync(peer.ipns.export(name, { signal }))
     }),
   })
 

@@ -90,15 +90,18 @@ export class IpnsKeys {
     })
   }
 
-  export(given: string, options: LongOptions): AsyncIterable<Uint8Array> {
-    return this.#deps.operations.stream(options, (signal) => this.#export(given, signal))
+  export(given: string, options: OptionsOf<typeof ipnsOperations.export>): AsyncIterable<Uint8Array> {
+    return this.#deps.operations.stream(options, (signal) => this.#export(given, { ...options, signal }))
   }
 
-  async *#export(given: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#export(
+    given: string,
+    { dryRun, signal }: OptionsOf<typeof ipnsOperations.export>,
+  ): AsyncGenerator<Uint8Array> {
     const store = this.#adminStore()
     const key = findKey(await store.list({ signal }), given)
     yield requireOpen(store, key).bytes
-    if (key.isExported) return
+    if (key.isExported || dryRun) return
 
     // The user has the key now, even if that cannot be recorded.
     await this.#change({ signal }, async () => {
