@@ -451,7 +451,29 @@ test('a full get that fails says how to go on, and what it wrote stays ours', as
   await site.assertHas({ b: file('3') })
 
   await writeFile(site.at('added')[0], 'mine')
-  await assert.rejects(site.get(after, { delete: true }), /a file is in its place; it is your own.*move it away/)
+  await assert.rejects(site.get(after, { delete: true }), /added': .* is in the way, so move it away and repeat/)
+})
+
+test("a full get with `delete` does all the rest if entries of the user's are in the way", async (context) => {
+  for (const profile of [tinyV0, tinyV1]) {
+    const site = new Site(await temporaryFolder(context))
+    const directory = { folder: { x: file('2') } }
+    const mine = { a: file('mine'), b: { folder: { x: file('mine') } }, c: { folder: {} }, z: { link: 'm' } }
+    const rest = { changed: file('2'), m: directory, link: { link: '2' } }
+    const next = { a: directory, b: file('2'), c: { link: '2' }, z: directory, ...rest }
+    await site.get(await site.add({ changed: file('1'), gone: file('1') }, { profile }))
+    for (const [name, tree] of Object.entries(mine)) await makeTree(site.at(name)[0], tree)
+
+    const after = await site.add(next, { profile })
+    const failure = await site.get(after, { delete: true, overwrite: true }).catch((error) => error)
+    await site.assertHas({ ...mine, ...rest })
+    assert.equal(failure.code, 'TARGET_EXISTS')
+    for (const path of site.at(...Object.keys(mine))) assert.ok(failure.message.includes(`'${path}'`), path)
+
+    for (const path of site.at(...Object.keys(mine))) await rm(path, { recursive: true })
+    await site.get(after, { delete: true })
+    await site.assertHas(next)
+  }
 })
 
 test('where the disk ignores case, an update does not replace `a` with an added `A`', async (context) => {

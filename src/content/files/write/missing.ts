@@ -12,6 +12,7 @@ const reasons = {
   twin: 'this disk treats the name as that of another entry',
   symlink: 'symbolic links cannot be made here',
   large: 'the file is too large for this disk',
+  blocked: 'what you have added or changed is in the way, so move it away and repeat',
 } as const
 
 export type MissingReason = keyof typeof reasons
@@ -30,7 +31,7 @@ export class MissingEntries {
   readonly listed: MissingEntry[] = []
   /** How many the sender did not give. */
   withheld = 0
-  /** How many the disk did not take. */
+  /** How many the disk did not take, or had no free path for. */
   refused = 0
 
   add(entry: MissingEntry): void {
@@ -57,7 +58,15 @@ export class MissingEntries {
   }
 }
 
+/** Something of the user's is at the path of an entry that cannot replace it. */
+export class BlockedError extends FilesError {
+  constructor(path: string) {
+    super('TARGET_EXISTS', `cannot write '${path}': ${reasons.blocked}`)
+  }
+}
+
 function reasonOf(error: unknown): MissingReason | undefined {
+  if (error instanceof BlockedError) return 'blocked'
   if (codeOf(error) === 'WITHHELD') return 'withheld'
   if (!(error instanceof FilesError)) return undefined
 
@@ -68,7 +77,13 @@ function reasonOf(error: unknown): MissingReason | undefined {
   return syscall === 'symlink' && isUnsupported ? 'symlink' : undefined
 }
 
-/** Its code is NAME_INVALID if only names were refused, and otherwise GET_INCOMPLETE. */
+function codeFor({ listed, withheld }: MissingEntries): FilesError['code'] {
+  const isOnly = (...kinds: MissingReason[]) => withheld === 0 && listed.every(({ reason }) => kinds.includes(reason))
+
+  if (isOnly('long', 'name', 'encoding', 'twin')) return 'NAME_INVALID'
+  return isOnly('blocked') ? 'TARGET_EXISTS' : 'GET_INCOMPLETE'
+}
+
 export class IncompleteError extends FilesError {
   readonly missing: MissingEntries
 
@@ -81,12 +96,7 @@ export class IncompleteError extends FilesError {
     const moreCount = withheld + refused - named.length
     if (moreCount > 0) groups.push(`${moreCount} more are missing too`)
 
-    const isOnlyNames =
-      withheld === 0 && listed.every(({ reason }) => ['long', 'name', 'encoding', 'twin'].includes(reason))
-    super(
-      isOnlyNames ? 'NAME_INVALID' : 'GET_INCOMPLETE',
-      `cannot write ${groups.join('; ')}; everything else was written`,
-    )
+    super(codeFor(missing), `cannot write ${groups.join('; ')}; everything else was written`)
     this.missing = missing
   }
 }

@@ -36,7 +36,7 @@ export async function writeDirectory(
   const written = await writeTo({ ...deps, reader }, root, path, writing).catch(async (error: unknown) => {
     await mirror.saveIntents().catch(keepFirstError)
 
-    // What this disk refuses would otherwise keep withdrawn files there for ever.
+    // What this disk refuses, or a file of the user's blocks, would otherwise keep withdrawn files there for ever.
     const missing = error instanceof IncompleteError ? error.missing : undefined
     const isOnlyRefused = missing?.withheld === 0 && missing.refused === missing.listed.length
     if (remove && isOnlyRefused) await clear(new Set(missing.listed.map((entry) => entry.path)))

@@ -43,7 +43,7 @@ import type { FolderModes } from './folder-modes.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
 import type { Mirror } from './mirror.ts'
-import { MissingEntries } from './missing.ts'
+import { BlockedError, MissingEntries } from './missing.ts'
 import { NameChecks } from './name-checks.ts'
 import { foldedName, joinNormalized, requireSingleName } from './names.ts'
 import type { HalfWritten, WholeFiles } from './piece-recorders.ts'
@@ -206,7 +206,8 @@ class TreeWriter implements AsyncDisposable {
 
     const keepsBlocksInStore = !pieces
     const isThere = (file: LeafFile) => this.#keepOrPostponeUnfetched(file)
-    const write = (file: LeafFile, block: Block) => this.#writeFile(block, file.path, file)
+    const write = (file: LeafFile, block: Block) =>
+      this.#missing.unlessMissing(file.path, () => this.#writeFile(block, file.path, file))
     this.#groups = new LeafGroups({ reader, isKept: keepsBlocksInStore, isThere, write, missing: this.#missing }, lanes)
   }
 
@@ -268,9 +269,7 @@ class TreeWriter implements AsyncDisposable {
     for (;;) {
       const folder = this.#foldersToFill.pop()
       if (folder) {
-        const fresh = await this.#enter(folder)
-        const directory = await this.#reader.get(folder.cid, { signal: this.#lanes.signal })
-        await this.#fillDirectory(directory, folder.path, { fresh })
+        await this.#fillFolder(folder)
         continue
       }
 
@@ -279,6 +278,20 @@ class TreeWriter implements AsyncDisposable {
       await this.#lanes.idle()
       if (this.#foldersToFill.length === 0) return
     }
+  }
+
+  async #fillFolder(folder: Entry): Promise<void> {
+    const { cid, path } = folder
+    let fresh: boolean
+    try {
+      fresh = await this.#enter(folder)
+    } catch (error) {
+      if (!(error instanceof BlockedError)) throw error
+      return this.#missing.add({ path, reason: 'blocked' })
+    }
+
+    const directory = await this.#reader.get(cid, { signal: this.#lanes.signal })
+    await this.#fillDirectory(directory, path, { fresh })
   }
 
   /** Tries again the files of which no peer had a block. This time a missing block is an error. */
@@ -322,11 +335,10 @@ class TreeWriter implements AsyncDisposable {
     const stats = await this.#describeAfterClearing(folder, 'directory')
     if (stats?.isDirectory()) return false
     if (!stats && (await makeFolder(path))) return true
+    if (this.#options.removeObstacle) throw new BlockedError(path)
 
     const obstacle = stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'
-    const remedy = this.#options.removeObstacle
-      ? 'it is your own, or you have changed it, so move it away and repeat'
-      : `if it is your own, move it away; if an earlier get wrote it, use ${option('delete')}`
+    const remedy = `if it is your own, move it away; if an earlier get wrote it, use ${option('delete')}`
     throw new FilesError(
       'TARGET_EXISTS',
       `cannot create the directory '${path}': ${obstacle} is in its place; ${remedy}`,
@@ -342,7 +354,10 @@ class TreeWriter implements AsyncDisposable {
     // The obstacle may be the only source of the entry's bytes, as when `about` becomes `about/index.html`.
     await this.#reader.fetchAll?.([cid], { signal: this.#lanes.signal, copiesReferences: true })
     await removeObstacle(path)
-    return await describe(path)
+
+    const remaining = await describe(path)
+    if (remaining?.isDirectory() && type !== 'directory') throw new BlockedError(path)
+    return remaining
   }
 
   #mayReplace(path: string): boolean {
