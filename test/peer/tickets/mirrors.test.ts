@@ -169,6 +169,38 @@ test('the originals of a follower stay after its directory has moved', async () 
   assert.deepEqual(filesIn(moved), { photo: 'mine', index: '' })
 })
 
+test('a copy of a followed directory drops withdrawn files too', async () => {
+  const [first, copy] = [join(home, 'copied'), join(home, 'copied-copy')]
+  await publish({ gone: 'theirs', edited: 'theirs', 'd/e/gone': 'theirs'.repeat(400_000), 'd/stays': 'theirs' })
+  await follows.add(ticket, { output: first })
+
+  fs.cpSync(first, copy, { recursive: true })
+  fs.writeFileSync(join(copy, 'edited'), 'mine')
+  await follows.add(ticket, { output: copy })
+  await publish({ 'd/stays': 'theirs' })
+  for (const output of [first, copy]) await follows.add(ticket, { output })
+  assert.deepEqual(filesIn(first), { 'd/stays': 'theirs' })
+  assert.deepEqual(filesIn(copy), { 'd/stays': 'theirs', edited: 'mine' })
+})
+
+test('originals stay in a copy of a followed directory, and in a directory that only equals one', async () => {
+  const [plain, equal, first, copy] = ['plain', 'equal', 'first', 'copy'].map((name) => join(home, `had-${name}`))
+  await publish({ photo: 'had first' })
+  await follows.add(ticket, { output: plain })
+  for (const output of [equal, first]) {
+    writeAsUser(fs.mkdirSync(output, { recursive: true }), 'photo', 'had first')
+    await follows.add(ticket, { output })
+  }
+
+  fs.cpSync(first, copy, { recursive: true })
+  await follows.add(ticket, { output: copy })
+  await publish({ index: '' })
+  for (const output of [equal, copy]) {
+    await follows.add(ticket, { output })
+    assert.deepEqual(filesIn(output), { photo: 'had first', index: '' })
+  }
+})
+
 test('the mirror of a ticket may move', async () => {
   await using guest = await temporary()
   const [first, moved] = [join(home, 'ticket'), join(home, 'ticket-moved')]

@@ -67,9 +67,6 @@ const rows = message(followRow, {
   refuse: (what) => new NodeError('HOME_INVALID', `the state of a followed directory has ${what}`),
 })
 
-/** The `bases` of a directory that has not been updated yet: one version without any files. */
-const initialBases = [undefined]
-
 /** True for the ticket of a fixed link, a local path or a `send`, whose content never changes. */
 export const isSnapshotTicket = (ticket: string): boolean => decodeGuestTicket(ticket).root !== undefined
 
@@ -101,9 +98,10 @@ export class Followed {
     return rows.decode(await readSmall(this.#rowPath, rowBytesMax))
   }
 
+  /** `copiedVersion` is the result of `versionCopiedTo`, for a directory that is not followed yet. */
   async begin(
     given: Omit<FollowRow, 'bases' | 'updatedMs' | 'stamp' | 'firstPath'>,
-    options: Abortable,
+    options: Abortable & { copiedVersion?: CID | undefined },
   ): Promise<void> {
     await using _locked = await openGuestStore(this.#deps, this.#directory, options)
     // The marker is potluck's own directory inside the followed one. If it is gone, so is what was written before.
@@ -112,12 +110,13 @@ export class Followed {
     const continues = earlier?.source === given.source && (await statIfExists(marker)) !== undefined
 
     await makeFolders(given.path)
+    const version = options.copiedVersion
     const row = continues
       ? { ...earlier, ...given, firstPath: firstPathOf(earlier) }
-      : { ...given, bases: initialBases, updatedMs: undefined, stamp: undefined, firstPath: undefined }
+      : { ...given, bases: [version], updatedMs: undefined, stamp: undefined, firstPath: undefined }
     await this.#save(row)
     await makeFolders(marker)
-    if (!continues) await markVersion(row.path, { firstPath: row.path, version: undefined })
+    if (!continues) await markVersion(row.path, { firstPath: row.path, version })
   }
 
   /** Brings the directory up to date. Returns undefined if it was. Check `missing` afterwards. */
@@ -194,6 +193,22 @@ export class Followed {
     // This waits for an update by another process. The store cannot be renamed while it is open.
     await (await openGuestStore(this.#deps, this.#directory, options))[Symbol.asyncDispose]()
     await rename(this.#directory, directory)
+  }
+
+  /**
+   * The version of this directory, if the one at `path` is a copy of it whose files are potluck's too. Undefined if it
+   * has originals, because their rows do not tell which files of the copy they are.
+   */
+  async versionCopiedTo(path: string, options: Abortable): Promise<CID | undefined> {
+    const row = await this.row()
+    if (!row || !(await hasMarkerOf(row, path))) return undefined
+
+    await using guestStore = await openGuestStore(this.#deps, this.#directory, options)
+    const [original] = guestStore.store.table('originals').range({ limit: 1 })
+    // An update may have ended before the lock was taken, and dropped the rows of this version's originals.
+    const { bases } = await this.#needRow()
+    const isOnlyVersion = bases.every((base) => base?.equals(row.bases[0]))
+    return isOnlyVersion && !original ? row.bases[0] : undefined
   }
 
   /** The directory and its trash stay. */
@@ -305,7 +320,11 @@ function firstPathOf({ firstPath, path }: FollowRow): string {
 /** True if the directory that a row describes is no longer at its path, and is at `path` now. */
 export async function hasMovedTo(row: FollowRow, path: string): Promise<boolean> {
   if (await statIfExists(join(row.path, followDirectory))) return false
-  return await hasVersionMarker(path, { firstPath: firstPathOf(row), version: row.bases[0] })
+  return await hasMarkerOf(row, path)
+}
+
+function hasMarkerOf(row: FollowRow, path: string): Promise<boolean> {
+  return hasVersionMarker(path, { firstPath: firstPathOf(row), version: row.bases[0] })
 }
 
 /** What a `send` has left out of its snapshot. */

@@ -2,11 +2,12 @@
 // removing them, and a worker for each. A *ticket* is the text that gives access to such a link.
 
 import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Got } from '../../../api/content.ts'
 import type { FollowInfo } from '../../../api/tickets.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import { sentenceOf } from '../../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
 import { describe, futurePath, readFolder } from '../../../content/files/system/disk.ts'
@@ -58,7 +59,8 @@ export class Follows implements AsyncDisposable {
     await this.#stopWorker(path)
     try {
       await this.#takeOverMoved({ path, source: link.source }, options)
-      await followed.begin({ ...link, path, password }, options)
+      const copiedVersion = await this.#copiedVersionAt({ path, source: link.source }, options)
+      await followed.begin({ ...link, path, password }, { signal: options.signal, copiedVersion })
       const got = await followed.update({
         repairs: true,
         signal: options.signal,
@@ -88,6 +90,21 @@ export class Follows implements AsyncDisposable {
       await this.#stopWorker(row.path)
       return await this.#followedAt(row.path).moveTo(directory, options)
     }
+  }
+
+  /** If the directory is not followed yet, and is a copy of one that is, the version that both have. */
+  async #copiedVersionAt(
+    { path, source }: Pick<FollowRow, 'path' | 'source'>,
+    options: Abortable,
+  ): Promise<CID | undefined> {
+    const rows = (await this.#rows()).filter((row) => row.source === source)
+    if (rows.some((row) => row.path === path)) return undefined
+
+    for (const row of rows) {
+      const version = await this.#followedAt(row.path).versionCopiedTo(path, options).catch(unknownIfBusy)
+      if (version) return version
+    }
+    return undefined
   }
 
   /** Asks the owner what the ticket shows, and chooses the directory. It changes nothing. */
@@ -198,6 +215,11 @@ export class Follows implements AsyncDisposable {
     this.#running.delete(path)
     await running?.loop.stop()
   }
+}
+
+/** A directory that is being updated is leaving the version that was copied. The copy then keeps its files. */
+function unknownIfBusy(error: unknown): undefined {
+  if (codeOf(error) !== 'HOME_BUSY') throw error
 }
 
 function damageIn(directory: string, error: unknown): Setback {
