@@ -3,11 +3,20 @@ import type { Got } from '../../api/content.ts'
 import { counted, formatSize, formatTime } from '../../core/units.ts'
 import { type Output, oneLine } from '../output.ts'
 
-export async function reportGot(output: Output, got: Got, { isFromSender = false } = {}): Promise<void> {
+const sinceAdvice =
+  'if this directory is a mirror that was copied, or moved to another disk, repeat with --since OLD instead of ' +
+  '--delete, where OLD is the version that it had before'
+
+export async function reportGot(
+  output: Output,
+  got: Got,
+  { isFromSender = false, suggestsSince = false } = {},
+): Promise<void> {
   await output.result(got, gotText(got, { isFromSender }))
 
   if (got.removed) output.say(`${counted(got.removed, 'file')} removed that the source no longer has`)
   if (got.foreign?.length) output.say(foreignText(got.foreign))
+  if (got.foreign?.length && suggestsSince) output.say(sinceAdvice)
   for (const path of got.setAside ?? []) output.say(`your version was kept as ${oneLine(path)}`)
 }
 
@@ -25,5 +34,5 @@ function gotText(got: Got, { isFromSender }: { isFromSender: boolean }): string 
 function foreignText(foreign: readonly string[]): string {
   const shown = foreign.slice(0, 5).map((path) => `\n  ${oneLine(path)}`)
   const more = foreign.length > 5 ? `\n  and ${foreign.length - 5} more` : ''
-  return `these files were left alone, since they are not from the source, or were changed here:${shown.join('')}${more}`
+  return `these files were left alone, since they were changed, or there is no record that a get wrote them here:${shown.join('')}${more}`
 }

@@ -95,7 +95,7 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
     if (signal.aborted && process.stderr.isTTY && !flags.public)
       output.say('the data fetched so far is kept; run the same command to resume')
   })
-  await reportGot(output, got)
+  await reportGot(output, got, { suggestsSince: flags.since === undefined })
 }
 
 function writeOptionsOf(flags: Record<string, unknown>) {
