@@ -373,6 +373,8 @@ export interface FolderDisk extends AsyncDisposable {
   revert?(options?: Choice): Promise<Reverted>
   /** True if the path exists in the directory, or if that cannot be determined. */
   has?(path: string): Promise<boolean>
+  /** True if the file index shows that the directory has this content at the path. It reads no content. */
+  hasContent?(path: string, item: Item): Promise<boolean>
   /** True if an ignore rule keeps the path from being written here. */
   ignores?(path: string, isFolder: boolean): boolean
   /** True if the disk refuses the length of the path, or of a name in it. */

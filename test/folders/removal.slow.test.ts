@@ -1,7 +1,7 @@
 // Removing a folder needs a confirmation unless every file is known to stay in a directory.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtempDisposable, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -51,4 +51,37 @@ test('a directory that only sends is not taken to have what others have added', 
 
   assert.match(await lossAt(laptop), /^1 file of photos/)
   assert.match(await lossAt(nas), /on laptop/)
+
+  await nas.folders.put('photos', 'photo', Buffer.from('newer than the file in the directory'))
+  for (const peer of [nas, laptop, nas]) await peer.wait()
+  assert.match(await lossAt(laptop), /^2 files of photos/)
+})
+
+test('a file that was edited in a directory that only receives does not count', async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-removal-'))
+  await using laptop = await temporary({ name: 'laptop' })
+  await laptop.folders.create('photos')
+  await laptop.folders.put('photos', 'photo', Buffer.from('from the camera'))
+  await laptop.folders.open('photos', directory.path, { mode: 'receive' })
+  await until('the directory has the file', async () => (await lossAt(laptop)) === undefined)
+
+  await writeFile(join(directory.path, 'photo'), 'overwritten')
+  assert.match(await lossAt(laptop), /^1 file of photos/)
+})
+
+test("another machine's directory is not taken to have ignored files", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-removal-'))
+  for (const name of ['kept', 'ignored']) await writeFile(join(directory.path, name), name)
+  await using laptop = await temporary({ name: 'laptop' })
+  await using nas = await invited(laptop)
+  await laptop.folders.share(directory.path, { name: 'photos' })
+  await laptop.wait()
+
+  await writeFile(join(directory.path, '.potluckignore'), 'ignored\n')
+  await laptop.folders.scan('photos')
+  await rm(join(directory.path, 'ignored'))
+  await laptop.folders.scan('photos')
+
+  assert.match(await lossAt(laptop), /^1 file of photos/)
+  await until('the other machine doubts', async () => /^1 file .* on laptop/.test(await lossAt(nas)))
 })

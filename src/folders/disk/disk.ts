@@ -20,10 +20,11 @@ import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
 import { folderLimits } from '../limits.ts'
-import type { Choice, DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
+import type { Choice, DiskOptions, DiskStatus, FolderDisk, Item, Reverted } from '../types.ts'
 import { Asides, revertedName } from './apply/asides.ts'
 import { Placer } from './apply/placer.ts'
 import { Puller } from './apply/puller.ts'
+import { hasSameBytes, isSameContent } from './decide.ts'
 import type { Root } from './fs/root.ts'
 import { Baseline } from './holds/baseline.ts'
 import { pathsWithin } from './holds/held-files.ts'
@@ -354,6 +355,19 @@ export class Disk implements FolderDisk {
 
   async hasRoot(): Promise<boolean> {
     return !this.#baseline.status.isPending && (await this.#root.require().then(Boolean, () => false))
+  }
+
+  async hasContent(path: string, item: Item): Promise<boolean> {
+    const { files, held } = this.#deps
+    const entry = this.#index.get(path)
+    if (!entry || !isSameContent(entry.item, item) || held.has(path)) return false
+
+    const stat = await files.stat(this.#root.at(path)).catch(logged(this.#deps.log, 'check a file in the directory'))
+    if (!stat) return false
+
+    // An edit that is about to be shared counts, since it is the file's next version.
+    const sharesEdits = this.#mode !== 'receive'
+    return sharesEdits || hasSameBytes(entry.stat, stat)
   }
 
   readonly whyUnwritten = (path: string): string | undefined => this.#puller.whyUnwritten(path)

@@ -3,6 +3,7 @@
 
 import { option } from '../../../advice/option.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
+import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { times } from '../../../core/times.ts'
 import { counted, describeDuration } from '../../../core/units.ts'
@@ -12,7 +13,7 @@ import { NodeError } from '../../home/errors.ts'
 import type { FolderMethodDeps } from './method-deps.ts'
 
 export function folderRemove(deps: FolderMethodDeps): PeerFolders['remove'] {
-  const { operations, needFolders } = deps
+  const { clock, operations, needFolders } = deps
 
   return (name, { yes = false, dryRun = false, ...options } = {}) =>
     operations.run(options, async (signal) => {
@@ -23,7 +24,7 @@ export function folderRemove(deps: FolderMethodDeps): PeerFolders['remove'] {
 
       if (dryRun || !yes) {
         await folders.requireRemovable(name, { signal })
-        const loss = await lossOf(folders, name, signal)
+        const loss = await lossOf({ folders, clock }, name, signal)
 
         if (dryRun) return { name, ...(loss && { loss }) }
         if (loss)
@@ -36,10 +37,14 @@ export function folderRemove(deps: FolderMethodDeps): PeerFolders['remove'] {
 }
 
 /** Says which files a removal deletes. Undefined if all are known to stay. */
-async function lossOf(folders: AllFolders, name: string, signal: AbortSignal): Promise<string | undefined> {
+async function lossOf(
+  { folders, clock }: { folders: AllFolders; clock: Clock },
+  name: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   try {
     using handle = await folders.read(name, signal)
-    return lossText(name, await storedOnlyFiles(handle.folder, { signal }))
+    return lossText(name, await storedOnlyFiles(handle.folder, clock, { signal }))
   } catch (error) {
     signal.throwIfAborted()
     // The removal itself reports an unknown folder, or finishes one that was removed already.
