@@ -39,7 +39,9 @@ export class FolderHistory {
       // Called only to throw FOLDER_PATH_UNKNOWN if the path has no history.
       await historyWithBucket(state.nodes, state.state, { most: 1, names })
       const purged = await state.purge(names, { signal })
-      if (guard.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
+
+      // Also without roles: the intent starts a compaction at once. The usual pause lasts hours in a large folder.
+      await new ReleaseIntent(this.#deps, options.id).setDue()
       return purged
     })
   }
