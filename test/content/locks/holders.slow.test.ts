@@ -179,7 +179,7 @@ test('a holder fetches again what it loses of a folder in the trash', async () =
   const [other, holder] = world
   await other.put('photo')
   await world.pass(0, 10_000)
-  await other.ask('remove')
+  await other.ask('remove', { yes: true })
   await world.pass(0, 3_000)
   holder.peer.disk.blocks.lose([Block.of(codecs.raw, Buffer.from('photo')).cid])
   await world.call(holder.program().peer.verify())

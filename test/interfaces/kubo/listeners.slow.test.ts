@@ -77,14 +77,15 @@ for (const network of ['private', 'open'])
     await eventually('the origin is dialed', () => watched.connections > 0)
   })
 
-test("a remote collection keeps an application's blocks", async (t) => {
+test("a remote collection keeps an application's blocks, and writes that await their pin", async (t) => {
   const peer = await (await homesFor(t)).start('a', { ...open, ...listeners })
   const app = await remoteClient(peer, { api: true })
   const { cid } = await peer.dag.put({ kept: true }, { pin: false })
-  await app.add('garbage', 'pin=false')
+  await app.add('awaits its pin', 'pin=false')
+  await peer.pinRemove((await peer.add(Buffer.from('garbage'))).cid)
 
   await app.rpc('repo/gc')
-  assert.equal((await peer.status()).store.blocks, 1)
+  assert.equal((await peer.status()).store.blocks, 2)
   assert.deepEqual(await peer.dag.get(cid), { kept: true })
 })
 

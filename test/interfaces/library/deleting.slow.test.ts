@@ -1,7 +1,7 @@
 // Every operation that deletes something, with what guards it. Each `check` runs on a new peer, and shows the guard.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtempDisposable, readFile, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtempDisposable, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -264,7 +264,10 @@ const table: Row[] = [
       await peer.folders.scan('docs')
 
       await peer.folders.close('docs')
+      await rm(join(directory, 'a'))
       await peer.gc()
+
+      await peer.folders.open('docs', join(directory, 'again'))
       assert.equal(await read(peer, 'docs/a'), 'first')
     },
   },
