@@ -66,7 +66,7 @@ const denied = `
   add get cat stat ls diff find export import dag/put dag/put-all dag/get dir/edit dir/put pin/add pin/set pin/rm pin/restore pin/ls pin/orphans gc verify wait
   peers connect members machines leave forget recover invite role join join/preview invite/preview setup/apply rotate doctor config stop stop/check ui
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
-  ipns/watch ipns/create ipns/import ipns/export ipns/ls ipns/rm
+  ipns/watch ipns/create ipns/import ipns/export ipns/ls ipns/restore ipns/rm
   folder/put folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
   folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close
   folder/snapshot folder/snapshot/ls folder/snapshot/rm folder/locks folder/hidden folder/dismiss
