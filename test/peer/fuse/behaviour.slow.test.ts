@@ -45,8 +45,11 @@ describe('a mounted folder', { skip: noFuse }, () => {
 
   test('long names are listed, read, saved and removed under short ones', async () => {
     const long = '文'.repeat(200)
-    for (const end of 'ab')
-      await laptop.peer.folders.put('files', `long/${long}/${long}${end}.txt`, Readable.from([Buffer.from('old')]))
+    // An upload of such a name is refused, because the NAS cannot write it.
+    for (const end of 'ab') {
+      await laptop.peer.folders.put('files', end, Readable.from([Buffer.from('old')]))
+      await laptop.peer.folders.move('files', end, `long/${long}/${long}${end}.txt`)
+    }
     await shows('cat long/*/*.txt', 'oldold')
     assert.equal(await here(`sed -i s/old/new/ long/*/*.txt; cat long/${long}/${long}a.txt`), 'new')
     assert.equal(await here('cp -r long copied; cat copied/*/*.txt; rm -r long copied'), 'newnew')
