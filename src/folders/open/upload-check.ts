@@ -16,6 +16,8 @@ import type { FolderDisk } from '../types.ts'
 export interface Arriving {
   names: readonly string[]
   isFolder?: boolean
+  /** It replaces a file of the folder. A long name has then come from a disk that takes it. */
+  replaces?: boolean
 }
 
 interface CheckedFolder {
@@ -41,13 +43,13 @@ export class UploadCheck {
   }
 
   /** Throws NAME_INVALID, and FOLDER_PAUSED if the ignore rules cannot be fetched. */
-  async require({ names, isFolder = false }: Arriving, options: Abortable): Promise<void> {
+  async require({ names, isFolder = false, replaces = false }: Arriving, options: Abortable): Promise<void> {
     const path = names.join('/')
     const refusal = (why: string): FilesError => new FilesError('NAME_INVALID', `${JSON.stringify(path)} ${why}`)
 
     if (!isRulesPath(names) && (await this.#isIgnored(path, isFolder, options)))
       throw refusal("is ignored in this folder, so it would not reach the folder's directory")
-    if (await this.#isTooLong(path))
+    if (!replaces && (await this.#isTooLong(path)))
       throw refusal(`is too long for the folder's directory; most disks allow ${limits.nameBytesMax} bytes in a name`)
   }
 

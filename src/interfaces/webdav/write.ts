@@ -80,7 +80,8 @@ export async function store(call: DavCall, resource: Resource, item: Item): Prom
 async function requireWritable(call: DavCall, resource: Resource): Promise<void> {
   if (resource.entry?.item.type === 'folder') throw new Refusal(405, 'this is a directory', { headers: { allow } })
   requireCreatable(resource)
-  await resource.folder.uploadCheck.require({ names: resource.names }, { signal: call.signal })
+  const arriving = { names: resource.names, replaces: resource.entry !== undefined }
+  await resource.folder.uploadCheck.require(arriving, { signal: call.signal })
   await requireConditions(call, resource)
   requireUnlocked(call, resource, resource.entry ? 'content' : 'name')
 }

@@ -224,8 +224,8 @@ async function putFile(
   const folderBeforeUpload = writable(await folders.attach(name, signal))
   folderBeforeUpload.requireRunning()
   if (wait !== undefined) await requireReachable(folderBeforeUpload, wait, { signal })
-  await requireFileOrNothing(folderBeforeUpload, names)
-  await folderBeforeUpload.uploadCheck.require({ names }, { signal })
+  const existing = await requireFileOrNothing(folderBeforeUpload, names)
+  await folderBeforeUpload.uploadCheck.require({ names, replaces: existing !== undefined }, { signal })
 
   const { store } = folderBeforeUpload
   using lease = store.lease('put into a folder', { isHeldNext: true })
@@ -243,7 +243,7 @@ async function putFile(
   await folders.write(name, signal, async (folder) => {
     // Check again: a directory or an ignore rule may have been created for this path during the upload.
     const replaced = await requireFileOrNothing(writable(folder), names)
-    await folder.uploadCheck.require({ names }, { signal })
+    await folder.uploadCheck.require({ names, replaces: replaced !== undefined }, { signal })
 
     const mode = modeAfter(replaced)
     await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
