@@ -35,6 +35,8 @@ export async function buildHyperDht(esbuild) {
     bundle: true,
     platform: 'node',
     plugins: [addons],
+    minifyWhitespace: true,
+    lineLimit: 160,
     metafile: true,
     logLevel: 'error',
   })
