@@ -15,6 +15,7 @@ import { exportCar } from '../../../src/content/files/read/car.ts'
 import { generateIpnsKey } from '../../../src/core/ipns-key.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
+import { listKeys } from '../../../src/peer/node/ipns/key-listing.ts'
 import { chunks, idOf, invited, temporary } from '../../interfaces/library/peers.ts'
 import { until } from '../../twins/until.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'
@@ -445,6 +446,16 @@ const rows = {
   async 'ipns.import ttlMs'(context) {
     const { name } = await importedKey(context, { ttlMs: 7_000 })
     assert.equal((await context.peer.names.resolve(name)).ttlMs, 7_000)
+  },
+  async 'ipns.export dryRun'({ peer, local }) {
+    const { key } = await peer.ipns.create(randomUUID())
+    const { components } = partsOf(local).local.rpc.deps.needOnline()
+    const isExported = async () => (await listKeys(components, {})).find(({ label }) => label === key).isExported
+
+    const secret = await buffer(peer.ipns.export(key, { dryRun: true }))
+    assert.equal(await isExported(), false)
+    assert.deepEqual(await buffer(peer.ipns.export(key)), secret)
+    assert.equal(await isExported(), true)
   },
   async 'ipns.list removed'({ peer }) {
     const { key } = await peer.ipns.remove((await peer.ipns.create(randomUUID())).key)
