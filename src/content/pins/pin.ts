@@ -299,6 +299,12 @@ function mergeCids(a: Pin, b: Pin): string {
   return [a.cid, b.cid].sort()[0]!
 }
 
+/** Merges a local copy into its record. The record keeps its label, since the copy got its own before that was read. */
+export function mergeOwnCopy(recorded: Pin, own: Pin): Pin {
+  const merged = mergePins(recorded, own)
+  return recorded.label?.name === undefined ? merged : { ...merged, label: recorded.label }
+}
+
 /** Merges a new label into the pin. */
 export function withLabel(pin: Pin, label: Label): Pin {
   return { ...pin, label: mergeLabels(pin.label, label) }

@@ -1,7 +1,7 @@
 // The rules by which removing.ts removes requests from a pin. A pin consists of *requests* to keep its content, and a
 // request is *active* until it is removed. Pure.
 import type { CID } from 'multiformats/cid'
-import { isRemoved, isWanted, mergePins, type Pin, type PinRequest, publicationTag, tagOf, turnsOf } from './pin.ts'
+import { isRemoved, isWanted, mergeOwnCopy, type Pin, type PinRequest, publicationTag, tagOf, turnsOf } from './pin.ts'
 import { removedTag, removedVersion } from './trash.ts'
 
 /** Removes the requests with `tag`, or without one, those for this version of the CID. Returns `pin` if none match. */
@@ -25,7 +25,7 @@ export function hasPublicationRequest({ pinRequests }: Pin): boolean {
 /** Includes local requests that have not reached the record yet, which would otherwise revive a removed pin. */
 export function withOwnRequests(pin: Pin | undefined, own: Pin | undefined): Pin | undefined {
   if (!pin || !own) return pin ?? own
-  return { ...mergePins(pin, own), cid: pin.cid }
+  return { ...mergeOwnCopy(pin, own), cid: pin.cid }
 }
 
 export function activeIds({ pinRequests }: Pin): string[] {

@@ -66,6 +66,18 @@ test('a replica stays while its machine is a holder, is asked for it again, or t
   fc.assert(property, runs)
 })
 
+test('a request that the record lacks is published without replacing its label', () => {
+  const own = { ...requested, label: { name: 'scan.pdf', by: self, atMs: 2 } }
+  const labelAfter = (name) => {
+    const recorded = { ...pinWith([request('b', 'B')]), label: { name, by: 'B', atMs: 1 } }
+    const known = { isReplicated: true, isRequestedAgain: false }
+    return decide({ self, own, replica: undefined }, recordOf([encodePin(recorded)]), known).pin.label.name
+  }
+
+  assert.equal(labelAfter('contract'), 'contract')
+  assert.equal(labelAfter(undefined), 'scan.pdf')
+})
+
 test('a record with a value that cannot be read changes nothing', () => {
   const property = fc.property(copies, fc.array(pins, { maxLength: 1 }), facts, (local, readable, known) => {
     assert.equal(decide(local, recordOf([Uint8Array.of(1), ...readable.map(encodePin)]), known).action, 'keep')

@@ -9,7 +9,7 @@
 import type { PeerId } from '../../../core/peer.ts'
 import { compareRevisions } from '../groups/record.ts'
 import type { Replica } from '../holder/copy-index.ts'
-import { copiesOf, hasUnreadable, isGroup, isTrash, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
+import { copiesOf, hasUnreadable, isGroup, isTrash, mergeOwnCopy, mergePins, type Pin, pinOf, turnsOf } from '../pin.ts'
 import type { ReadRecord } from '../ports.ts'
 
 export interface LocalCopies {
@@ -77,8 +77,8 @@ export function decide(
   const pin = pinOf(record)
 
   // If the record lacks something that this machine has, repair the record before anything is released.
-  const newerLocalPin = pin && localPinIfNewer(copies, pin)
-  if (newerLocalPin) return { action: 'publish', pin: { ...mergePins(pin, newerLocalPin), holders: pin.holders } }
+  const repaired = pin && repairedRecord(copies, pin)
+  if (repaired) return { action: 'publish', pin: { ...repaired, holders: pin.holders } }
 
   const replicaFate = isRequestedAgain ? 'keep' : fateOfReplica(copies, pin, { isReplicated })
   const retries = replicaFate === 'check again'
@@ -164,17 +164,17 @@ function isAbandoned(
   return wasAway && !own
 }
 
-/** The local value, if it has a newer revision than the record, or an unended request that the record lacks. */
-function localPinIfNewer({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
+/** The record merged with the local value, if that has a newer revision, or an unended request that the record lacks. */
+function repairedRecord({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
   if (own && !hasOwnRequest(own, pin, self)) {
     // The record lacks this machine's request. A merge drops requests that the record lists as ended, so one that
     // survives the merge was lost.
-    const merged = mergePins(pin, own)
+    const merged = mergeOwnCopy(pin, own)
     const wasLost = hasOwnRequest(own, merged, self)
-    if (wasLost) return own
+    if (wasLost) return merged
   }
 
-  if (replica && isNewerRevision(replica.pin, pin)) return replica.pin
+  if (replica && isNewerRevision(replica.pin, pin)) return mergePins(pin, replica.pin)
   return undefined
 }
 
