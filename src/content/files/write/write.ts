@@ -7,7 +7,7 @@
 // are written in batches (`SmallFiles`). Larger files are written block by block (`writeLarge`). Files that cannot be
 // fetched now, and files that replace existing ones, may be postponed until all others are written.
 
-import { dirname, resolve, sep } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -34,12 +34,11 @@ import {
   remove,
   rename,
   type Stats,
-  setAttributes,
 } from '../system/disk.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
-import { attributesOf, type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
+import { type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
 import { hasContent, isOnDisk, placeLink, requireOverwritable } from './already-there.ts'
-import type { FolderModes } from './folder-modes.ts'
+import { type AttributeOptions, AttributeWriter, keptFile } from './attribute-writer.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
 import type { Mirror } from './mirror.ts'
@@ -47,29 +46,17 @@ import { BlockedError, MissingEntries } from './missing.ts'
 import { NameChecks } from './name-checks.ts'
 import { foldedName, joinNormalized, requireSingleName } from './names.ts'
 import type { HalfWritten, WholeFiles } from './piece-recorders.ts'
-import type { Place as FileMark, PlacedFiles } from './placed.ts'
+import type { Place as FileMark } from './placed.ts'
 import { SmallFiles } from './small-files.ts'
 import { removeLeftovers, type WholeOptions } from './temporary.ts'
 import { WriteProgress } from './write-progress.ts'
 import { partialFileKey, type WrittenPieces } from './written-pieces.ts'
 
-export interface WriteOptions extends Abortable, Reporting {
+export interface WriteOptions extends Abortable, Reporting, AttributeOptions {
   /** Replace existing files and links that have other content. Directories are never replaced, and extra files stay. */
   overwrite?: boolean | undefined
-  /** Restore the permissions of files and directories, if they were recorded. */
-  preserveMode?: boolean | undefined
-  /** Restore their modification times, if they were recorded. */
-  preserveMtime?: boolean | undefined
-  /** Looks up attributes that are stored outside the blocks, by the path segments below the target. */
-  attributesAt?: ((names: readonly string[]) => Promise<Attributes>) | undefined
-  /** Reduces the attributes that a stranger may set. `wasThere`: this run has not created the path. */
-  limitAttributes?: ((attributes: Attributes, entry: EntryFacts) => Attributes) | undefined
   /** Records what this run writes, before it is in place. */
   mirror?: Mirror
-  /** Collects every file and link that this run writes. */
-  placed?: PlacedFiles
-  /** Opens the read-only directories of earlier runs. The caller restores their modes after a failure. */
-  modes?: FolderModes
   /** Is asked to remove what is at a path whose entry has another type. It may leave it. */
   removeObstacle?: ((path: string) => Promise<void>) | undefined
   /** Write only a part of the directory. */
@@ -86,13 +73,6 @@ export interface Selection {
   /** Whether to look for the temporary files of a killed run, which means listing whole directories. */
   removesLeftovers: boolean
 }
-
-interface EntryFacts {
-  isFolder: boolean
-  wasThere: boolean
-}
-
-const keptFile: EntryFacts = { isFolder: false, wasThere: true }
 
 export interface Written {
   /** Absolute path of the target. */
@@ -122,13 +102,14 @@ export interface WriteDeps {
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
   const beforeBatch = () => options.mirror?.saveIntents()
   const smallFiles = new SmallFiles({ ...deps, replaces: options.overwrite ?? false, beforeBatch })
-  await using singleBlockRecorder = deps.pieces?.below(resolve(targetPath))
+  const target = resolve(targetPath)
+  await using singleBlockRecorder = deps.pieces?.below(target)
 
   try {
     await using lanes = new Lanes(limits.filesInFlightMax, options)
     const root = await deps.reader.get(cid, { signal: lanes.signal })
-    await using treeWriter = new TreeWriter({ ...deps, smallFiles, singleBlockRecorder }, lanes, options)
-    return await treeWriter.run(root, resolve(targetPath))
+    await using treeWriter = new TreeWriter({ ...deps, smallFiles, singleBlockRecorder }, lanes, target, options)
+    return await treeWriter.run(root)
   } catch (error) {
     // Still write the small files that are waiting in memory, so that a retry need not fetch them again.
     await smallFiles.place().catch(keepFirstError)
@@ -171,7 +152,8 @@ class TreeWriter implements AsyncDisposable {
   readonly #names: NameChecks
   readonly #missing = new MissingEntries()
   readonly #progress: WriteProgress
-  #target = ''
+  readonly #attributes: AttributeWriter
+  readonly #target: string
   /** The partial files that can be resumed, by `partialFileKey`. */
   #partialFiles: ReadonlyMap<string, HalfWritten>
 
@@ -182,14 +164,15 @@ class TreeWriter implements AsyncDisposable {
   /** Files that replace existing ones. Undefined if they may not be postponed, or not any more. */
   #postponedReplacements: Entry[] | undefined
   readonly #symlinks: (Entry & { target: Uint8Array })[] = []
-  /** Attributes of directories. They are set last, because writing into a directory changes its time. */
-  readonly #folderAttributes: { path: string; attributes: Attributes }[] = []
 
   constructor(
     { reader, random, smallFiles, pieces, singleBlockRecorder }: TreeWriterDeps,
     lanes: Lanes,
+    target: string,
     options: WriteOptions,
   ) {
+    this.#target = target
+    this.#attributes = new AttributeWriter(target, options)
     this.#reader = reader
     this.#smallFiles = smallFiles
     this.#pieces = pieces
@@ -215,8 +198,8 @@ class TreeWriter implements AsyncDisposable {
     return this.#groups[Symbol.asyncDispose]()
   }
 
-  async run(root: Block, path: string): Promise<Written> {
-    this.#target = path
+  async run(root: Block): Promise<Written> {
+    const path = this.#target
     await this.#beginAtRoot(root, path)
 
     await this.#fillFolders()
@@ -226,22 +209,11 @@ class TreeWriter implements AsyncDisposable {
 
     await this.#smallFiles.place()
     await this.#writeSymlinks()
-    await this.#setFolderAttributes()
+    await this.#attributes.setQueued()
 
     this.#missing.requireNone()
     const { doneBytes, fileCount, keptCount } = this.#progress
     return { path, sizeBytes: doneBytes, files: fileCount, kept: keptCount }
-  }
-
-  async #setFolderAttributes(): Promise<void> {
-    const { modes } = this.#options
-    await modes?.restore()
-
-    // Children before parents, because a parent's mode may deny access to its contents.
-    for (const { path, attributes } of this.#folderAttributes.reverse()) {
-      await setAttributes(path, attributes)
-      if (attributes.mode !== undefined) await modes?.record(path, attributes.mode)
-    }
   }
 
   /** Starts writing the root's entries if it is a directory, and otherwise the root itself. */
@@ -364,38 +336,15 @@ class TreeWriter implements AsyncDisposable {
     return this.#options.overwrite === true || this.#options.only?.mayReplace(path) === true
   }
 
-  /** Setting an attribute changes a file's mark, which must not pass for an edit by the user. */
-  async #setKeptAttributes(path: string, attributes: Attributes): Promise<void> {
-    if (attributes.mode === undefined && attributes.mtimeMs === undefined) return
-
-    const before = markAt(path)
-    await setAttributes(path, attributes)
-    const after = markAt(path)
-    if (before && after) this.#options.placed?.addTouched(before.mark, after.mark)
-  }
-
   #removeLeftovers(folder: string): Promise<string[]> {
     const resumable = new Set(Array.from(this.#partialFiles.values(), ({ path }) => path))
     return removeLeftovers(folder, resumable)
   }
 
-  /** The mode and time to set on a path, as far as the options ask for them. */
-  async #attributesOf(block: Block | undefined, path: string, entry: EntryFacts): Promise<Attributes> {
-    const { preserveMode, preserveMtime, attributesAt, limitAttributes } = this.#options
-    if (!preserveMode && !preserveMtime) return {}
-
-    const names = path.slice(this.#target.length).split(sep).filter(Boolean)
-    const storedOutside = await attributesAt?.(names)
-    const { mode, mtimeMs } = storedOutside ?? (block ? attributesOf(block) : {})
-
-    const wanted = { mode: preserveMode ? mode : undefined, mtimeMs: preserveMtime ? mtimeMs : undefined }
-    return limitAttributes?.(wanted, entry) ?? wanted
-  }
-
   async #fillDirectory(directory: Block, path: string, { fresh }: Freshness): Promise<void> {
     if (fresh) this.#options.mirror?.intendDirectory(path)
     else await this.#options.modes?.lift(path)
-    await this.#queueFolderAttributes(directory, path, { fresh })
+    await this.#attributes.queueFolder(directory, path, { wasThere: !fresh })
 
     // Removing the leftover temporary files also lists the other names in the directory.
     const { only } = this.#options
@@ -443,12 +392,6 @@ class TreeWriter implements AsyncDisposable {
     }
   }
 
-  async #queueFolderAttributes(directory: Block, path: string, { fresh }: Freshness): Promise<void> {
-    const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
-    const hasAttributes = attributes.mode !== undefined || attributes.mtimeMs !== undefined
-    if (hasAttributes) this.#folderAttributes.push({ path, attributes })
-  }
-
   async #fetchAndWriteEntry(entry: Entry & Freshness): Promise<void> {
     const block = await this.#reader.get(entry.cid, { signal: this.#lanes.signal })
     await this.#writeEntry(block, unixfsOf(block), entry.path, entry)
@@ -486,7 +429,7 @@ class TreeWriter implements AsyncDisposable {
   async #writeFile(root: Block, path: string, freshness: Freshness): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
     const file = { cid: root.cid, path, sizeBytes }
-    const attributes = await this.#attributesOf(root, path, { isFolder: false, wasThere: false })
+    const attributes = await this.#attributes.wantedFor(root, path, { isFolder: false, wasThere: false })
 
     // A single-block file is in memory already. A larger one needs a share of the memory budget for its read-ahead.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
@@ -516,7 +459,7 @@ class TreeWriter implements AsyncDisposable {
    */
   async #keepOrPostpone({ cid, path, sizeBytes }: SizedEntry, attributes: Attributes): Promise<boolean> {
     if (await this.#hasFileAlready(cid, path, sizeBytes)) {
-      await this.#setKeptAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
+      await this.#attributes.setOnKept(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
       this.#progress.keptCount++
       this.#progress.add(sizeBytes, path)
       this.#progress.fileCount++
@@ -607,7 +550,7 @@ class TreeWriter implements AsyncDisposable {
       return true
     }
 
-    await this.#setKeptAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
+    await this.#attributes.setOnKept(file.path, await this.#attributes.wantedFor(undefined, file.path, keptFile))
     if (!this.#pieces?.isRecorded(file)) this.#singleBlockRecorder?.add(file)
 
     this.#progress.keptCount++
