@@ -94,7 +94,9 @@ const getResult = object({
   seconds: number(),
   sources: record(count(), 'bytes received from each peer; empty if all content was local'),
   removed: optional(count('files that `delete` or `since` removed')),
-  foreign: optional(list(text(), 'the first paths that differ from the content and that `delete` or `since` kept')),
+  foreign: optional(
+    list(text(), 'the first paths that differ from the content and that `delete`, `since` or `follow` kept'),
+  ),
   snapshot: optional(flag('with `follow`: the ticket is for fixed content, so no change will ever arrive')),
   setAside: optional(list(text(), 'with `follow`: the new paths of your own files whose places were needed')),
 })

@@ -183,6 +183,18 @@ test('a copy of a followed directory drops withdrawn files too', async () => {
   assert.deepEqual(filesIn(copy), { 'd/stays': 'theirs', edited: 'mine' })
 })
 
+test('a copy of an outdated version names the files that it keeps', async () => {
+  const [first, copy] = [join(home, 'outdated'), join(home, 'outdated-copy')]
+  await publish({ gone: 'theirs', 'd/gone': 'theirs', 'd/stays': 'theirs' })
+  await follows.add(ticket, { output: first })
+  fs.cpSync(first, copy, { recursive: true })
+
+  await publish({ 'd/stays': 'theirs' })
+  assert.equal((await follows.add(ticket, { output: first })).foreign, undefined)
+  const { foreign } = await follows.add(ticket, { output: copy })
+  assert.deepEqual(foreign, [join(copy, 'gone'), join(copy, 'd', 'gone')])
+})
+
 test('originals stay in a copy of a followed directory, and in a directory that only equals one', async () => {
   const [plain, equal, first, copy] = ['plain', 'equal', 'first', 'copy'].map((name) => join(home, `had-${name}`))
   await publish({ photo: 'had first' })

@@ -78,6 +78,8 @@ interface UpdateOptions extends LongOptions {
 export class Followed {
   /** What the last update could not write. */
   missing = new MissingEntries()
+  /** The first paths that the last update found on the disk, and in no version that it knows. */
+  foreign: string[] = []
   /** Whether the last update was from a snapshot. */
   isSnapshot = false
   readonly #deps: GuestDeps
@@ -243,6 +245,7 @@ export class Followed {
       nameChecks,
       nameKeyOf: await nameChecks.keyIn(join(path, followDirectory)),
       missing: unreadableIn(download.shown, path),
+      foreign: [],
       signal,
     }
 
@@ -267,6 +270,7 @@ export class Followed {
     const setAside = await applyChanges(versions, staged.ready, clock.nowMs())
     await originals.forget(changedPaths)
     this.missing = versions.missing
+    this.foreign = versions.foreign
 
     const skipped = new Set(this.missing.listed.map((entry) => entry.path))
     const attributeDeps = { versions, download, table, placed: new Set(changedPaths), skipped, repairs }

@@ -73,7 +73,8 @@ export class Follows implements AsyncDisposable {
       followed.missing.requireNone()
 
       const unchanged = { cid: shown.root.toString(), path, size: 0, seconds: 0, sources: {} }
-      return { ...(got ?? unchanged), ...(followed.isSnapshot && { snapshot: true }) }
+      const { foreign, isSnapshot } = followed
+      return { ...(got ?? unchanged), ...(foreign.length > 0 && { foreign }), ...(isSnapshot && { snapshot: true }) }
     } finally {
       this.#startWorker(path, follower)
     }

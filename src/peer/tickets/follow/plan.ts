@@ -4,6 +4,7 @@
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import { fileIoLimits } from '../../../content/files/limits.ts'
 import { diffEntries } from '../../../content/files/read/diff.ts'
 import { describe, readFolder } from '../../../content/files/system/disk.ts'
 import type { Link } from '../../../content/files/unixfs/dag-pb.ts'
@@ -54,6 +55,8 @@ export interface Versions {
   nameKeyOf: NameKey
   /** Collects what cannot be written. */
   missing: MissingEntries
+  /** Collects the first paths on the disk that no known version has. They stay. */
+  foreign: string[]
   signal: AbortSignal
 }
 
@@ -84,6 +87,9 @@ export async function* changesBelow(
   const holders = new Map(allNames.toReversed().map((name) => [nameKeyOf(name), name]))
   for (const name of allNames.filter((name) => onDisk.has(name))) holders.set(nameKeyOf(name), name)
 
+  const unknownNames = [...onDisk.keys()].filter((name) => !holders.has(nameKeyOf(name)))
+  noteForeign(versions, directory, unknownNames)
+
   for (const name of allNames) {
     signal.throwIfAborted()
     const names = [...above, name]
@@ -109,6 +115,12 @@ export async function* changesBelow(
     if (isRespelled) yield { names, before: [], after }
     else yield* changesAt(versions, { names, earlierCids, after, isUnchanged })
   }
+}
+
+function noteForeign({ top, foreign }: Versions, directory: string, names: readonly string[]): void {
+  const listed = names.filter((name) => directory !== top || name !== followDirectory)
+  const room = fileIoLimits.foreignFilesReportedMax - foreign.length
+  for (const name of listed.slice(0, room)) foreign.push(join(directory, name))
 }
 
 /** Why the disk refuses a name, if it does. Throws if it is not the name of one entry. */
