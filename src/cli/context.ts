@@ -16,7 +16,7 @@ import { sudoUser } from '../peer/autostart/owners.ts'
 import { exitCodes, NodeError } from '../peer/home/errors.ts'
 import { Home, homePath } from '../peer/home/home.ts'
 import { isTaken } from '../peer/home/lock.ts'
-import { version } from '../peer/home/version.ts'
+import { isOlderVersion, version } from '../peer/home/version.ts'
 import { noPeer, remotePeer } from '../peer/http-client/remote-peer.ts'
 import { runningPeerOf } from '../peer/http-client/running-peer.ts'
 import { loaded } from './loaded.ts'
@@ -190,9 +190,7 @@ export class Context {
    */
   async warnOfOlderPeer(running?: string): Promise<void> {
     const peerVersion = running ?? (await this.#runningVersion())
-    if (peerVersion === undefined || peerVersion === version) return
-    const isNewer = peerVersion.localeCompare(version, 'en', { numeric: true }) > 0
-    if (isNewer) return
+    if (peerVersion === undefined || !isOlderVersion(peerVersion, version)) return
 
     const command = await this.serviceCommand('restart')
     const advice = command ? `run '${command}'` : 'restart it'
@@ -210,9 +208,9 @@ export class Context {
     return await answer.catch(() => undefined)
   }
 
-  /** The running peer. Throws NO_PEER. */
-  async runningPeer(): Promise<Peer> {
-    const running = await this.peerIfRunning()
+  /** The running peer. Throws NO_PEER, and as `peerIfRunning` does. */
+  async runningPeer(options: { ofAnyRelease?: boolean } = {}): Promise<Peer> {
+    const running = await this.peerIfRunning(options)
     if (running) return running
 
     this.isHomeMissing = await this.home.isMissing()
@@ -262,8 +260,8 @@ export class Context {
     }
   }
 
-  /** The running peer, if there is one. */
-  async peerIfRunning(): Promise<Peer | undefined> {
+  /** The running peer, if there is one. Throws PEER_OUTDATED, unless `ofAnyRelease` is set. */
+  async peerIfRunning({ ofAnyRelease = false } = {}): Promise<Peer | undefined> {
     const remote = await runningPeerOf(this.home, { signal: this.signal })
     if (!remote) {
       // The command may now open the store itself. shortcut.ts has left this out, since a client does not need it.
@@ -271,7 +269,9 @@ export class Context {
       return undefined
     }
 
-    // A peer of an older release does not report machine names.
+    if (!ofAnyRelease) await remote.requireSupported({ signal: this.signal })
+
+    // The names only serve the output, which shows IDs without them.
     const names = await remote.machines({ signal: this.signal }).catch(() => ({}))
     this.output.names = new Map(Object.entries(names))
     // The command needs no further modules, so the compiled code can be cached now.

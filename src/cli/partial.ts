@@ -5,9 +5,6 @@ export const partialFlag: [string, string] = [
   'accept an incomplete list; otherwise the command prints what it has and exits with code 4',
 ]
 
-/**
- * The option for the flag. It is left out unless it is set, because a running peer of an earlier release refuses it.
- */
 export function partialOf(flags: { partial?: unknown }): { partial?: true } {
   return flags.partial === true ? { partial: true } : {}
 }

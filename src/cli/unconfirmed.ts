@@ -1,7 +1,7 @@
 // The warning of every command that ends an access, if some members have not confirmed that.
 import type { Output } from './output.ts'
 
-/** `effect` says what those members may do, as in 'accept the key'. An older peer reports no `unconfirmed`. */
+/** `effect` says what those members may do, as in 'accept the key'. */
 export function sayUnconfirmed(
   output: Pick<Output, 'say'>,
   { unconfirmed = [] }: { unconfirmed?: readonly string[] },

@@ -13,6 +13,7 @@ import { Context } from '../../src/cli/context.ts'
 import { times } from '../../src/core/times.ts'
 import { Home } from '../../src/peer/home/home.ts'
 import { lockHome } from '../../src/peer/home/lock.ts'
+import { version } from '../../src/peer/home/version.ts'
 import { remotePeer } from '../../src/peer/http-client/remote-peer.ts'
 
 test('a slow peer is reported as busy, and one whose process has exited as not running', async (t) => {
@@ -47,7 +48,7 @@ test('a command waits for a peer that has locked the home directory and does not
   t.after(() => server.close())
   const asking = new Context({ home: directory }).runningPeer()
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  await home.writeApi({ address, token: 'secret', pid: process.pid })
+  await home.writeApi({ address, token: 'secret', pid: process.pid, version })
   await asking
   await home.removeApi({ token: 'secret' })
   // This one ends instead.

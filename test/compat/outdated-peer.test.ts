@@ -1,36 +1,37 @@
-// The client asks for a restart exactly when the running peer lacks something that this release has. The peer here rejects
-// every request and describes a reduced API; upgrade.slow.test.ts uses real releases.
+// The client asks for a restart if the running peer is older than this release. The peer here rejects every request;
+// upgrade.slow.test.ts uses real releases.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { Readable } from 'node:stream'
-import { test } from 'node:test'
-import { openApi } from '../../src/interfaces/http/openapi.ts'
-import { remotePeer } from '../../src/peer/http-client/remote-peer.ts'
+import { type TestContext, test } from 'node:test'
+import { version } from '../../src/peer/home/version.ts'
+import { type RemotePeer, remotePeer } from '../../src/peer/http-client/remote-peer.ts'
 
-test('unknown routes, fields and values ask for a restart; wrong requests keep their error', async () => {
-  const described = JSON.parse(JSON.stringify(openApi('0.1.0')))
-  const fieldsOf = (path: string) =>
-    described.paths[`/api/v1/${path}`].post.requestBody.content['application/json'].schema.properties
-  delete described.paths['/api/v1/gc']
-  delete fieldsOf('pin/rm').now
-  fieldsOf('folder/settle').keep.enum = ['file']
-  described.paths['/api/v1/add'].post.parameters = []
-  await using server = createServer(({ method }, response) => {
-    const error = { code: 'REQUEST_INVALID', message: 'rejected', exit: 2 }
-    response.writeHead(method === 'GET' ? 200 : 400).end(JSON.stringify(method === 'GET' ? described : { error }))
+async function rejectingPeer(t: TestContext, running: string, code = 'REQUEST_INVALID'): Promise<RemotePeer> {
+  const server = createServer(({ method }, response) => {
+    const body = method === 'GET' ? { info: { version: running } } : { error: { code, message: 'rejected', exit: 2 } }
+    response.writeHead(method === 'GET' ? 200 : 400).end(JSON.stringify(body))
   }).listen(0, '127.0.0.1')
+  t.after(() => server.close())
   await once(server, 'listening')
-  const peer = remotePeer({ address: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, token: '', pid: 7 })
 
-  const outdated = { code: 'PEER_OUTDATED', message: /potluck 0\.1\.0, process 7.*restart the peer/ }
-  await assert.rejects(peer.gc(), outdated)
-  await assert.rejects(peer.pinRemove('ref', { now: true }), outdated)
-  await assert.rejects(peer.folders.settle('docs', 'file', 'both'), outdated)
-  await assert.rejects(peer.add(Readable.from([]), { label: 'new' }), outdated)
+  return remotePeer({ address: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, token: '', pid: 7 })
+}
 
-  await assert.rejects(peer.pinRemove('ref', { now: undefined }), { message: 'rejected' })
-  await assert.rejects(peer.pinAdd('ref', { copies: 0 }), { message: 'rejected' })
-  await assert.rejects(peer.add(Readable.from([])), { message: 'rejected' })
+test('a request or setting that an older peer rejects asks for a restart, and other errors stay', async (t) => {
+  const outdated = { code: 'PEER_OUTDATED', message: /potluck 0\.7\.0, process 7.*\(rejected\): restart the peer/ }
+  for (const code of ['REQUEST_INVALID', 'CONFIG_INVALID'])
+    await assert.rejects((await rejectingPeer(t, '0.7.0', code)).gc(), outdated)
+
+  await assert.rejects((await rejectingPeer(t, '0.7.0', 'NOT_FOUND')).gc(), { message: 'rejected' })
+  for (const running of [version, '0.100.0'])
+    await assert.rejects((await rejectingPeer(t, running)).gc(), { message: 'rejected' })
+})
+
+test('a peer before 0.7.0 is not supported', async (t) => {
+  const tooOld = await rejectingPeer(t, '0.6.0')
+  await assert.rejects(tooOld.requireSupported({}), { code: 'PEER_OUTDATED', message: /0\.6\.0.*restart the peer/ })
+
+  await assert.doesNotReject((await rejectingPeer(t, '0.7.0')).requireSupported({}))
 })

@@ -9,14 +9,24 @@ import { breakingChanges, Facts } from './facts.ts'
 import { readSurface, recordOf } from './surface.ts'
 
 /** The breaks from which users gain. Each has its upgrade step in the changelog. */
-const intended: string[] = []
+const intended: RegExp[] = [
+  /^POST \/api\/v1\/add-stream:/,
+  /(send\/to result|sendTo\(\)|send-to\.ts#1|Uploaded): lost \.flat=/,
+  // Members of the library's peer that the manual never had.
+  /\.(goOnline|shutDown|machineNames|spaceSamples)\b/,
+  /(createPeer\(\)|type Peer|\(…\)1|\(…\): lost 1)(: lost )?\.routing\b/,
+  /\.(keys\.ended|keys\.onRevoked|links\.wake|mounts\.resume|mounts\.@asyncDispose)\b/,
+]
 
 test(`the public surface of ${lastRelease} is complete`, async () => {
   const recorded = Facts.parse(await readFile(recordOf(lastRelease), 'utf8'))
   const present = await readSurface(join(import.meta.dirname, '../..'))
 
   assert.ok(recorded.subjects.size > 100)
-  assert.deepEqual(breakingChanges(recorded, present), intended)
+  const changes = breakingChanges(recorded, present)
+  const unintended = changes.filter((change) => !intended.some((pattern) => pattern.test(change)))
+  const unmatched = intended.filter((pattern) => !changes.some((change) => pattern.test(change)))
+  assert.deepEqual({ unintended, unmatched }, { unintended: [], unmatched: [] })
 })
 
 test('removals, changed types and new requirements are breaking; additions and relaxations are not', () => {

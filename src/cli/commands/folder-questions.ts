@@ -13,7 +13,7 @@ import { untilGap } from '../../core/inconclusive.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { withDownloadConsent } from '../../peer/operations/folders/downloads.ts'
 import { hiddenText, possibleNamesake } from '../../peer/operations/folders/hidden-text.ts'
-import { type FolderQuestions, listHidden } from '../../peer/operations/setup/folders.ts'
+import type { FolderQuestions } from '../../peer/operations/setup/folders.ts'
 import { agrees, hasTerminal, isInteractive } from '../agree.ts'
 import type { OnPeer } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -41,7 +41,7 @@ export function folderQuestions({ peer, output, signal }: OnPeer): FolderQuestio
  * Throws CONFIRMATION_NEEDED if the user declines.
  */
 export async function confirmNewFolder(on: OnPeer, name: string): Promise<true | undefined> {
-  const hidden = isInteractive() ? await listHidden(on.peer, { name, signal: on.signal }) : []
+  const hidden = isInteractive() ? await Array.fromAsync(on.peer.folders.hidden({ name, signal: on.signal })) : []
   if (hidden.length === 0) return undefined
   if (await folderQuestions(on).sharesAnyway(name, hidden)) return true
   throw new NodeError('CONFIRMATION_NEEDED', 'no folder was created')
@@ -131,7 +131,7 @@ async function offerToOpen({ peer, output, signal }: OnPeer, folder: ListedFolde
 }
 
 export async function sayHidden({ peer, output, signal }: OnPeer): Promise<void> {
-  const hidden = await listHidden(peer, { signal })
+  const hidden = await Array.fromAsync(peer.folders.hidden({ signal }))
   if (hidden.length > 0) output.say(oneLine(hiddenText(hidden)))
 }
 

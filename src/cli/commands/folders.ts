@@ -290,7 +290,7 @@ const modeLines = {
 }
 
 function statusText(info: FolderInfo): string {
-  const { name, mode = 'both', mounts = [], disk, keep, systemFiles } = info
+  const { name, mode = 'both', mounts = [], disk, systemFiles } = info
   const lines = [
     headline(info),
     ...massChangeLines(name, info),
@@ -314,8 +314,7 @@ function statusText(info: FolderInfo): string {
 
   if (systemFiles?.length)
     lines.push(`  system files are left out ('!NAME' in .potluckignore shares one): ${systemFiles.join(', ')}`)
-  // A running peer of an older release does not report `keep`.
-  if (keep) lines.push(`  ${retentionText(info)}`)
+  lines.push(`  ${retentionText(info)}`)
   if (info.reads === 'available') lines.push(`  ${readsText(info.reads)}`)
 
   return lines.map(oneLine).join('\n')

@@ -26,7 +26,7 @@ export async function pointInHistory(
   if (typed === undefined) return { atMs: 0, snapshot: label }
   if (label !== undefined) throw new NodeError('REQUEST_INVALID', `give either ${flag} or --snapshot`)
 
-  // Ignore errors: the operation that follows reports problems with the folder, and an older peer has no snapshots.
+  // Ignore errors: the operation that follows reports problems with the folder.
   const snapshots = await Array.fromAsync(peer.folders.snapshots(name, { signal })).catch(() => signal.throwIfAborted())
   const withoutIdSuffix = (text: string): string => text.normalize('NFC').replace(/@.*/, '')
   const isLabel = snapshots?.some((snapshot) => withoutIdSuffix(snapshot.label) === withoutIdSuffix(typed))

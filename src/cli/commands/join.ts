@@ -99,8 +99,7 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, home?:
       `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; '${commands.inHome(home, commands.configCapacity('20GB'))}' sets another limit`,
     )
 
-  // Read all settings instead of asking for `presence` by name, which a running peer of an earlier release lacks.
-  if ((await peer.config()).presence === '')
+  if ((await peer.config('presence')).presence === '')
     output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), home))
 }
 

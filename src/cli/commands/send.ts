@@ -151,7 +151,7 @@ function reportGuest(output: Output, guest: NonNullable<Sent['guest']>, { size }
     delivered: `${who} has received everything`,
     incomplete: `${who} has received all but ${counted(withheld + refused, 'entry', 'entries')}: ${lacks.join(', ')}`,
     left: `${who} has left before the end, last seen at ${part}; the same command resumes there`,
-    unconfirmed: `${who} has left after ${part}; its potluck is too old to confirm a delivery`,
+    unconfirmed: `${who} is downloading with a potluck before 0.7.0, which reports neither progress nor delivery`,
   }
   output.say(sentences[state])
 }

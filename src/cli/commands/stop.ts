@@ -53,7 +53,7 @@ export async function stopPeer(context: Context): Promise<number> {
 
 async function requestStop(context: Context): Promise<number> {
   try {
-    const peer = await context.runningPeer()
+    const peer = await context.runningPeer({ ofAnyRelease: true })
     return (await peer.stop({ signal: context.signal })).pid
   } catch (error) {
     const running = await runningPeerProcess(context.home)

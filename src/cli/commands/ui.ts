@@ -85,12 +85,9 @@ async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<strin
   return undefined
 }
 
-/**
- * A login link for each reverse proxy in the setting `page.origins`. A running peer of an earlier release has no such
- * setting.
- */
+/** A login link for each reverse proxy in the setting `page.origins`. */
 async function proxiedLinks(peer: Peer): Promise<string[]> {
-  const origins = ((await peer.config())['page.origins'] ?? []) as string[]
+  const origins = (await peer.config())['page.origins'] as string[]
   const linkAt = async (origin: string): Promise<string> => {
     const { url } = await peer.ui()
     return `${origin}/${new URL(url).hash}`

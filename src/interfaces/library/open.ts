@@ -90,7 +90,7 @@ function handOver(parts: Opened, log: Log): Peer {
 
   // A `stop` request closes the peer. This is not awaited: the HTTP response must be sent before the listener closes.
   local.shutDown = async () => {
-    Promise.try(peer.shutDown).catch(warn)
+    Promise.try(close).catch(warn)
   }
 
   // If the home directory disappears, the application's calls fail with that reason.
@@ -122,8 +122,7 @@ async function openListener(protocol: 's3' | 'webdav', peer: unknown, options: O
   const caller = protocol === 's3' ? 'serveS3' : 'serveWebdav'
   const address = parseSetting(protocol, options.address, caller) as string
 
-  // Reuse a listener that `createPeer` opened at this address. In earlier potluck versions the setting opened none, so
-  // a program may pass the same address to both functions.
+  // A program may pass the same address to both functions, so reuse a listener that `createPeer` has opened there.
   const isConfigured = address === local.settings[protocol] && !address.endsWith(':0')
   const existing = isConfigured && local.page.protocols[protocol]
   if (existing) return { address: existing, [Symbol.asyncDispose]: async () => {} }

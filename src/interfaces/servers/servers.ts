@@ -59,7 +59,7 @@ export async function openServers(
   await serveDevices(peer, deps.drain)
 
   if (api) {
-    await home.writeApi({ address: api.address, token, pid: process.pid })
+    await home.writeApi({ address: api.address, token, pid: process.pid, version })
     scope.defer(() => home.removeApi({ token }))
   }
 

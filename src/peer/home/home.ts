@@ -24,6 +24,8 @@ export interface ApiFile {
   token: string
   /** Process id of the running peer. */
   pid: number
+  /** The peer's version of potluck. Absent up to 0.7.0. */
+  version?: string
 }
 
 /** The files that tie a home directory to a cluster. */

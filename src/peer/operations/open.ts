@@ -116,5 +116,7 @@ function realPorts(
 
 /** For `setup`: the running peer of a home directory, or else a new peer in this process. */
 export async function reachHome(home: Home, options: Pick<OpenOptions, 'online' | 'flags' | 'signal'>): Promise<Peer> {
-  return (await runningPeerOf(home, options)) ?? (await openPeer({ home, doing: 'setup', ...options }))
+  const running = await runningPeerOf(home, options)
+  await running?.requireSupported(options)
+  return running ?? (await openPeer({ home, doing: 'setup', ...options }))
 }

@@ -60,7 +60,7 @@ const refusal = word('refusal', [
 ])
 export type GuestRefusal = TypeOf<typeof refusal>
 
-/** A directory's stamp changes with any mode or time below it. Only a shared folder has one, and not before 0.7.0. */
+/** A directory's stamp changes with any mode or time below it. Only a shared folder has one. */
 const stamp = maybe(text('stamp', 16))
 
 export const toldAddresses = list(
@@ -94,7 +94,7 @@ const answer = rows('answer', 'kind', {
     /** Where a lasting link can be reached now, for later visits. */
     addresses: maybe(toldAddresses),
   },
-  /** An owner before 0.7.0 does not keep paths: it reads only the name and size of a header. */
+  /** Guests refuse an owner without `keepsPaths`, which would drop directories and times. */
   ready: { keepsPaths: flag },
 })
 export type GuestAnswer = TypeOf<typeof answer>

@@ -10,13 +10,14 @@ import { Output } from '../../../src/cli/output.ts'
 import { openApiServer } from '../../../src/interfaces/http/server.ts'
 import { describeError } from '../../../src/peer/home/errors.ts'
 import { Home } from '../../../src/peer/home/home.ts'
+import { version } from '../../../src/peer/home/version.ts'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
 test('pin set, stop --check and leave --keep-keys give their results and exit codes', async (t) => {
   using machines = await simulatedCluster(3)
   const [{ peer }] = machines
-  await using api = await openApiServer(peer, { host: '127.0.0.1', port: 0, token: 'token', version: '0' })
+  await using api = await openApiServer(peer, { host: '127.0.0.1', port: 0, token: 'token', version })
 
   const lines = []
   t.mock.method(Context.prototype, 'runningPeer', async () => remotePeer({ address: api.address, token: 'token' }))

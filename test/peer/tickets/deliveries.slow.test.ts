@@ -83,7 +83,7 @@ test('a guest that leaves is no delivery, and neither is one that cannot confirm
 
   await fetchTo(guest.at('film'), sent.ticket)
   events.push(...(await restOf(sent)).events)
-  assert.deepEqual(statesOf(events), ['connected', 'unconfirmed', 'connected', 'left', 'connected', 'delivered'])
+  assert.deepEqual(statesOf(events), ['unconfirmed', 'connected', 'left', 'connected', 'delivered'])
 })
 
 test('small files arrive as they were offered, and other changed ones are named', async () => {

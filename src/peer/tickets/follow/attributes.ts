@@ -21,7 +21,7 @@ interface AttributeDeps {
   placed: ReadonlySet<string>
   /** The paths that could not be written. They may lead to another entry. */
   skipped: ReadonlySet<string>
-  /** Also visits the directories without a stamp. An owner before 0.7.0 gives none. */
+  /** Also visits the directories without a stamp. */
   repairs: boolean
 }
 
