@@ -76,7 +76,7 @@ for (const way of ['option', 'setting'])
     )
     assert.equal((await ben.provide(later)).announced, true)
     for (const cid of Object.values(cids)) await assert.rejects(ben.provide(cid), { code: 'NOT_PROVIDED' })
-    assert.equal(partOf(ben).ipns.status(), 'nothing is published')
+    assert.equal(partOf(ben).ipns.ownValue, undefined)
     assert.equal(await text(stranger.cat(published)), site)
     assert.equal(await atGateway(ben, later), 200)
 

@@ -1,8 +1,7 @@
 // Publishes this peer's IPNS name and resolves other names through the DHT. A value is stored durably before it is
 // sent. The IPNS record's sequence number does not decrease, even on a new disk with the same key, as long as the DHT
-// has the record. DHT servers drop a value after 48 hours, and some let an older record replace a newer one, so a
-// worker signs and republishes the record much more often. After the peer stops, the last record is valid for its
-// lifetime. Names with keys of their own are published by src/peer/ipns.
+// has the record. The record is signed again for each put (name-announcer.ts). After the peer stops, the last record is
+// valid for its lifetime. Names with keys of their own are published by src/peer/ipns.
 
 import { encode } from '@ipld/dag-cbor'
 import type { IpnsInfo } from '../../api/names.ts'
@@ -13,7 +12,6 @@ import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { Turns } from '../../base/turns.ts'
-import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { formatIpnsName, ipnsKeyOf } from '../../core/ipns-name.ts'
 import {
   compareIpnsRecords,
@@ -22,19 +20,16 @@ import {
   validUntil,
   verifyIpnsRecord,
 } from '../../core/ipns-record.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht, Signer, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import { counted, formatTime } from '../../core/units.ts'
+import { formatTime } from '../../core/units.ts'
 import { RoutingError } from './errors.ts'
 import { decodePublication, nextPublication, type OwnPublication, reconciled } from './ipns-publication.ts'
 import { positionOfPeer } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
+import { NameAnnouncer } from './name-announcer.ts'
 import { lacksHolders, tagOf } from './sweep.ts'
-
-/** A record is widespread if this share of the usual number of DHT servers has accepted it. */
-const widespreadShare = 3 / 4
 
 export interface IpnsDeps {
   dht: Pick<Dht, 'size' | 'closest' | 'putValue' | 'getValues'>
@@ -55,12 +50,13 @@ export interface PublishOptions extends Abortable {
 
 export interface Publication {
   record: IpnsRecord
-  /** The number of DHT servers that accepted the record. If it is 0, the worker keeps trying. */
+  /** The number of DHT servers that accepted the record. If it is 0, the announcer keeps trying. */
   servers: number
 }
 
-export class Ipns extends WakeableWorker {
-  readonly name = 'publishing'
+export class Ipns {
+  /** The worker that keeps this peer's name in the DHT. It must not be given the names of another network. */
+  readonly announcer: NameAnnouncer
   /** Emits this peer's name, or that of one of its keys, when it has a new value. */
   readonly published: Listeners<PeerId>
   /** Looks a name up among the keys of this peer or its cluster, whose records a private DHT does not have. */
@@ -68,20 +64,23 @@ export class Ipns extends WakeableWorker {
   readonly #deps: IpnsDeps
   readonly #newestRecords = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
   #own: OwnPublication | undefined
-  #lastPut: { servers: number; atMs: number; dueMs: number } | undefined
+  /** The record of a new value until its first put. It needs no renewal, since `publish` has just asked the DHT. */
+  #unsentRecord: IpnsRecord | undefined
   /** Short IDs (`tagOf`) of the servers that were nearest to the name when `follow` last republished the record. */
   #holderTags: number[] = []
-  /** Publishing happens one at a time, so that no older record follows a newer one. */
+  /** `#own` is changed in turns, so that its sequence number never decreases. A turn must not wait for a put. */
   readonly #turns = new Turns()
 
   constructor(deps: IpnsDeps) {
-    super()
     this.#deps = deps
     this.published = new Listeners(deps.log, 'IPNS publications')
+    this.announcer = new NameAnnouncer('publishing', deps.clock)
+    this.announcer.use(deps.dht)
 
     const row = deps.table.get(deps.signer.self)
     const own = row && decodePublication(row)
     if (own && deps.mayRenew?.(own.value) !== false) this.#own = own
+    this.#makeDue()
   }
 
   /** The value of this peer's own name. */
@@ -96,23 +95,11 @@ export class Ipns extends WakeableWorker {
   publish(value: string, { lifetimeMs = routingTimes.ipnsLifetimeMs, ttlMs, signal }: PublishOptions = {}) {
     requireLifetime(lifetimeMs)
 
-    return this.#turns.run(async (): Promise<Publication> => {
-      const dhtRecord = await this.#findNewest(this.#deps.signer.self, { signal }).catch((error) => {
-        signal?.throwIfAborted()
-        this.#deps.log.debug(`publishing without checking the current record in the DHT: ${sentenceOf(error)}`)
-        return undefined
-      })
-
-      const wanted = { value, lifetimeMs, ttlMs }
-      const own = nextPublication(wanted, { own: this.#own, dhtRecord }, this.#deps.clock.nowMs())
-      const record = await this.#sign(own)
-      await this.#store(own)
-
-      this.#lastPut = undefined
-      // The value is stored, so the worker publishes it even if this attempt fails.
-      this.wake()
-      this.published.emit(this.#deps.signer.self)
-      return { record, servers: await this.#put(record, own, { signal }) }
+    const storing = this.#turns.run(() => this.#storeNext({ value, lifetimeMs, ttlMs }, { signal }))
+    return storing.then(async (record): Promise<Publication> => {
+      // The value is stored, so the announcer publishes it even if this attempt fails.
+      const servers = await this.announcer.put(this.#deps.signer.self, { signal })
+      return { record, servers }
     })
   }
 
@@ -156,42 +143,48 @@ export class Ipns extends WakeableWorker {
     const peers = closest.map(({ peer }) => peer)
     const servers = peers.map((peer) => ({ position: positionOfPeer(peer) }))
 
-    await this.#turns.run(async () => {
-      // Republish if too few servers accepted the record last time, since all of them may have lost it in a restart.
-      // Also republish if more than a quarter of the nearest servers are new, and so lack it.
-      const acceptedBy = this.#lastPut?.servers ?? 0
-      const isWidespread = acceptedBy >= widespreadShare * limits.dhtReplicas
-      if (isWidespread && !lacksHolders(this.#holderTags, servers)) return
-
-      await this.#renew({ signal })
+    // Republish if too few servers accepted the record last time, or more than a quarter of the nearest ones are new.
+    if (!this.announcer.isWidespread(signer.self) || lacksHolders(this.#holderTags, servers)) {
+      this.#makeDue()
+      await this.announcer.put(signer.self, { signal })
       this.#holderTags = servers.map(tagOf)
-    })
+    }
     return peers
   }
 
-  status(): string {
-    if (!this.#own) return 'nothing is published'
-    if (!this.#lastPut) return `${this.#own.value} waits for a server of the DHT`
-    const { servers, dueMs } = this.#lastPut
-    const inMs = Math.max(0, dueMs - this.#deps.clock.nowMs())
-    return `${this.#own.value} is published at ${counted(servers, 'server')}; again in ${formatTime(inMs)}`
-  }
-
-  async step(signal: AbortSignal): Promise<StepResult> {
-    const { dht } = this.#deps
-    if (!this.#own) return later(routingTimes.announcePollMs)
-
-    const waitMs = this.#waitMs()
-    if (waitMs > 0) return later(waitMs)
-    if (dht.size() === 0) return later(routingTimes.serversPollMs)
-
-    await this.#turns.run(async () => {
-      if (this.#waitMs() === 0) await this.#renew({ signal })
+  async #storeNext(wanted: Parameters<typeof nextPublication>[0], { signal }: Abortable): Promise<IpnsRecord> {
+    const { signer, clock, log } = this.#deps
+    const dhtRecord = await this.#findNewest(signer.self, { signal }).catch((error) => {
+      signal?.throwIfAborted()
+      log.debug(`publishing without checking the current record in the DHT: ${sentenceOf(error)}`)
+      return undefined
     })
-    return { next: 'now' }
+
+    const own = nextPublication(wanted, { own: this.#own, dhtRecord }, clock.nowMs())
+    const record = await this.#sign(own)
+    await this.#store(own)
+
+    this.#unsentRecord = record
+    this.#makeDue()
+    this.published.emit(signer.self)
+    return record
   }
 
-  async #renew(options: Abortable): Promise<void> {
+  #makeDue(): void {
+    if (!this.#own) return
+
+    this.announcer.showRenewed(this.#deps.signer.self, {
+      everyMs: Math.min(routingTimes.ipnsEveryMs, this.#own.lifetimeMs / 3),
+      renew: (options) => this.#turns.run(() => this.#renew(options)),
+      onAccepted: (record) => this.#turns.run(() => this.#noteAccepted(record)),
+    })
+  }
+
+  async #renew(options: Abortable): Promise<IpnsRecord> {
+    const unsent = this.#unsentRecord
+    this.#unsentRecord = undefined
+    if (unsent) return unsent
+
     const { dht, signer, clock } = this.#deps
     // An invalid or expired record has no say in what is published.
     const verify = (bytes: Uint8Array): Promise<IpnsRecord | undefined> =>
@@ -204,21 +197,17 @@ export class Ipns extends WakeableWorker {
 
     if (own !== this.#own) await this.#store(own)
 
-    const record = await this.#sign(own)
-    await this.#put(record, own, options)
+    return await this.#sign(own)
+  }
+
+  async #noteAccepted({ sequence }: IpnsRecord): Promise<void> {
+    const own = this.#own!
+    if (own.isPending && own.sequence === sequence) await this.#store({ ...own, isPending: false })
   }
 
   async #store(own: OwnPublication): Promise<void> {
     await this.#deps.table.write([{ put: this.#deps.signer.self, value: encode(own) }])
     this.#own = own
-  }
-
-  /** The time until the next renewal; 0 if the wall clock was set back to before the last one. */
-  #waitMs(): number {
-    if (!this.#lastPut) return 0
-    const nowMs = this.#deps.clock.nowMs()
-    if (nowMs < this.#lastPut.atMs) return 0
-    return Math.max(0, this.#lastPut.dueMs - nowMs)
   }
 
   #sign(own: OwnPublication): Promise<IpnsRecord> {
@@ -227,21 +216,6 @@ export class Ipns extends WakeableWorker {
     const ttlMs = Math.floor(Math.min(own.ttlMs ?? times.ipnsTtlMs, lifetimeMs))
     const validUntilMs = Math.floor(clock.nowMs() + lifetimeMs)
     return makeIpnsRecord({ value, sequence, validUntilMs, ttlMs, publishedAtMs }, signer)
-  }
-
-  async #put(record: IpnsRecord, own: OwnPublication, options: Abortable): Promise<number> {
-    const { dht, signer, clock } = this.#deps
-    const servers = await dht.putValue(ipnsKeyOf(signer.self), record.bytes, options)
-    if (servers > 0 && own.isPending) await this.#store({ ...own, isPending: false })
-
-    const everyMs =
-      servers === 0 ? routingTimes.announceRetryFirstMs : Math.min(routingTimes.ipnsEveryMs, own.lifetimeMs / 3)
-    const atMs = clock.nowMs()
-
-    // If no server is known, schedule no retry: `step` then publishes as soon as the first one appears.
-    const hadServers = servers > 0 || dht.size() > 0
-    if (hadServers) this.#lastPut = { servers, atMs, dueMs: atMs + everyMs }
-    return servers
   }
 
   /**
@@ -295,11 +269,6 @@ export function requireLifetime(lifetimeMs: number): void {
       'LIFETIME_INVALID',
       `an IPNS record must be valid for ${formatTime(least)} at least and 100 years at most`,
     )
-}
-
-/** Pauses the worker, but never for long: the wall clock may jump, and timers stand still while a machine sleeps. */
-function later(delayMs: number): StepResult {
-  return { next: 'later', delayMs: Math.min(delayMs, routingTimes.announcePollMs) }
 }
 
 /** The record for display. A sequence above 2^53 is rounded. */

@@ -27,6 +27,8 @@ export const routingLimits = {
   exploreBitsMax: 16,
   /** Publishers whose newest record is remembered, so that a lookup does not return an older record. */
   ipnsRemembered: 1_024,
+  /** Concurrent DHT queries of an announcer of IPNS names. */
+  ipnsPutsMax: 8,
   /** A hub's response: enough for 100 peers with `limits.addressesPerPeerMax` addresses each. */
   hubAnswerBytesMax: 1 * MiB,
   /** Maximum length of one record in a hub's response: twice the length of the largest accepted address list. */
@@ -74,6 +76,8 @@ export const routingTimes = {
   announcePollMs: 60_000,
   /** An IPNS record is signed and published again after this long, or a third of its life. Kubo's figure. */
   ipnsEveryMs: 4 * 3_600_000,
+  /** The shortest time between two steps of an announcer of IPNS names, which turns a burst of events into few puts. */
+  ipnsRestMs: 1_000,
   /** How long an IPNS record is valid unless its publisher says otherwise: as long as servers of the DHT keep it. */
   ipnsLifetimeMs: 48 * 3_600_000,
   /** The minimum lifetime of an IPNS record. It allows for clock skew. */

@@ -16,7 +16,7 @@ import { ipnsTimes } from '../node/ipns/limits.ts'
 import { readersOf, renewalDueMs, type SignedValue, type StoredKey } from '../node/ipns/record.ts'
 import { hasRecords } from '../node/membership.ts'
 import { untilWoken } from '../publishing/copy-worker.ts'
-import type { NameAnnouncer } from './announcer.ts'
+import type { NameAnnouncer } from '../../network/routing/name-announcer.ts'
 import type { KeyStore } from './key-store.ts'
 import { deleteExpiredKeys } from './removed-keys.ts'
 

@@ -16,7 +16,7 @@ import { shareOwnValue } from '../node/ipns/machine-values.ts'
 import { hasRecords } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
-import { NameAnnouncer, type PublicDht } from './announcer.ts'
+import { NameAnnouncer, type NameDht } from '../../network/routing/name-announcer.ts'
 import { KeyKeeper } from './keeper.ts'
 import { KeyStore } from './key-store.ts'
 
@@ -34,7 +34,7 @@ export class PublicNames {
 
   constructor(deps: PublicNamesDeps) {
     this.#deps = deps
-    this.#announcer = new NameAnnouncer(deps.clock)
+    this.#announcer = new NameAnnouncer('announcing IPNS names', deps.clock)
   }
 
   start(scope: Scope): void {
@@ -49,13 +49,14 @@ export class PublicNames {
   }
 
   /** Announces the names in this DHT, which is in the open network, until the returned function is called. */
-  announceIn(dht: PublicDht): () => void {
-    const use = (next: PublicDht | undefined): void => {
+  announceIn(dht: NameDht): () => void {
+    const use = (next: NameDht | undefined): void => {
       this.#announcer.use(next)
       this.#keeper?.adapt()
     }
 
     use(dht)
+    dht.watch?.onChange(() => this.#announcer.noteServersChanged())
     return () => {
       if (this.#announcer.dht === dht) use(undefined)
     }

@@ -126,7 +126,7 @@ export async function openPublishing(
   const withoutLinks = linkBlocks?.guard(baseAnnouncer) ?? baseAnnouncer
   const announcer = publicPins?.guard(withoutLinks) ?? withoutLinks
 
-  const workers = [...announcer.workers, ipns]
+  const workers = [...announcer.workers, ipns.announcer]
   // Pins are not the only roots, so any root counts as kept until its block has been collected.
   if (inner) workers.push(withdrawReleased(announcer, (root) => roots.has(root) || store.has(root)))
   return { announcer, ipns, workers }

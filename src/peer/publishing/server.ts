@@ -11,7 +11,7 @@ import { Scope } from '../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { Config } from '../home/config.ts'
-import type { PublicDht } from '../ipns/announcer.ts'
+import type { NameDht } from '../../network/routing/name-announcer.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { PublicBlockIndex } from './block-index.ts'
@@ -38,7 +38,7 @@ interface ServerDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'cl
 }
 
 /** The IPNS names are followed only for a DHT. A gateway without a public host needs them too. */
-const noDht: PublicDht = { size: () => 0, putValue: async () => 0, getValues: async () => [] }
+const noDht: NameDht = { size: () => 0, putValue: async () => 0, getValues: async () => [] }
 
 export class PublicServer implements Worker, AsyncDisposable {
   readonly name = 'serving published content'

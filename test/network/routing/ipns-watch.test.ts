@@ -50,7 +50,7 @@ test('a TTL survives a restart, applies to one publication, and is at most the l
   await open(signer, table).publish(one, { ttlMs: 7_000 })
   const restarted = open(signer, table)
   assert.equal((await open(new Ed25519Signer(newIdentity())).resolve(signer.self)).ttlMs, 7_000)
-  await restarted.step(new AbortController().signal)
+  await restarted.announcer.step(new AbortController().signal)
   assert.equal((await restarted.resolve(signer.self)).ttlMs, 7_000)
 
   assert.equal((await restarted.publish(one)).record.ttlMs, 300_000)

@@ -31,8 +31,8 @@ function setUp(servers = 5) {
   return { clock, dht, signer, table, open, reader, publisher: open() }
 }
 
-async function run(clock: VirtualClock, worker: Ipns, forMs: number) {
-  const loop = new WorkerLoop({ worker, clock, log: silentLog })
+async function run(clock: VirtualClock, { announcer }: Ipns, forMs: number) {
+  const loop = new WorkerLoop({ worker: announcer, clock, log: silentLog })
   loop.start()
   await clock.advance(forMs)
   await loop.stop()
@@ -58,6 +58,22 @@ test('a record is renewed while its publisher runs, and expires after it stops',
   await assert.rejects(reader().resolve(signer.self), { code: 'IPNS_EXPIRED' })
   await run(clock, publisher, 1_000)
   assert.equal((await reader().resolve(signer.self)).value, one)
+})
+
+test('a record with the shortest lifetime is renewed before it expires', async () => {
+  const { clock, signer, publisher, reader } = setUp()
+  await publisher.publish(one, { lifetimeMs: 60_000 })
+  await run(clock, publisher, 50_000)
+  await clock.advance(40_000)
+  assert.equal((await reader().resolve(signer.self)).value, one)
+})
+
+test('a value that is published during a renewal is sent last, with a higher sequence', async () => {
+  const { signer, publisher, reader } = setUp()
+  await publisher.publish(one)
+  const [, { record }] = await Promise.all([publisher.follow(new AbortController().signal), publisher.publish(two)])
+  const { value, sequence } = await reader().resolve(signer.self)
+  assert.deepEqual([value, sequence, record.sequence], [two, 1n, 1n])
 })
 
 test('a restart keeps the value and sequence, and republishes at once', async () => {

@@ -7,8 +7,6 @@ export const ipnsLimits = {
   labelCharactersMax: 255,
   /** The admins for which one key is encrypted. With the largest key and IPNS record, they fit into a record. */
   readersMax: 256,
-  /** Concurrent DHT queries of the announcer. */
-  putsMax: 8,
 }
 
 export const ipnsTimes = {
