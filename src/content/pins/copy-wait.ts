@@ -33,10 +33,7 @@ export class CopyWait {
     this.#possibleAtMs = this.#clock.monotonicMs()
   }
 
-  /**
-   * True if too few members could hold the pin for a while. One poll does not show that, because a member before 0.6.0
-   * also reports no room while it is undecided.
-   */
+  /** True if too few members could hold the pin for a while, and not just at one poll. */
   isHopeless(): boolean {
     return this.#clock.monotonicMs() - this.#possibleAtMs >= pinTimes.roomCheckMs
   }

@@ -1,5 +1,5 @@
 // Finds pins by their label. Each member looks the label's fingerprint up in its index of the records, so the cost
-// depends on the matches and not on the number of pins. A member before 0.7.0 sends all its pins instead.
+// depends on the matches and not on the number of pins.
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { acceptPartial, type Concluded, Inconclusive, pagesBelow } from '../../core/inconclusive.ts'

@@ -60,8 +60,8 @@ const rounded = (what: string): Shape<number> => ({
 })
 
 /**
- * Omits the null fields at the end of a row, but always sends the first `originalFields`. The earliest versions of
- * potluck (commit 8c92cc0) know only those, and refuse a nested row that has more.
+ * Omits the null fields at the end of a row, but always sends the first `originalFields`. The first 0.1.0 refuses a
+ * nested row that has more, so the pins that such a member coordinates would get no copies until it is upgraded.
  */
 function trimmed<T>(shape: Shape<T>, { originalFields }: { originalFields: number }): Shape<T> {
   return {
@@ -174,9 +174,7 @@ const request = rows('request', 'kind', {
   audit: { blocks: list('list of blocks', cid, pinLimits.audited), nonce: bytes('nonce', 64) },
   /** Answered with `noted`, which has the bytes that the receiver holds or has reserved. */
   used: {},
-  /**
-   * Answered with the receiver's coordinated pins that lack copies and cannot get more now. Older members refuse it.
-   */
+  /** Answered with the receiver's coordinated pins that lack copies and cannot get more now. */
   waiting: {
     /** Sets to leave out. */
     except: maybe(list('list of sets', key, limits.membersMax)),
@@ -185,7 +183,7 @@ const request = rows('request', 'kind', {
     /** The cluster has two sites, so the sender also asks which content is at only one. */
     hasSites: maybe(flag),
   },
-  /** Answered with which of the blocks the receiver has; it does not read them. Older members refuse it. */
+  /** Answered with which of the blocks the receiver has; it does not read them. */
   has: { blocks: list('list of blocks', cid, groupLimits.blocksProbed) },
   /** Answered with the states that the receiver saw in a folder's groups at a given time. Only admins may ask. */
   snapshots: { set: text('set', groupLimits.idCharactersMax), atMs: count('time') },
@@ -193,12 +191,12 @@ const request = rows('request', 'kind', {
   custody: { key },
   /**
    * The receiver applies `ruling`, an admin's decision on one orphan, and lists its first remaining orphans. Only
-   * admins may ask. Refused before 0.4.0.
+   * admins may ask.
    */
   orphans: { ruling: maybe(ruled) },
-  /** Answered with the last revision of a group that the receiver has completed. Refused before 0.5.0. */
+  /** Answered with the last revision of a group that the receiver has completed. */
   revision: { key },
-  /** Answered with digests of a list of pins, which the sender compares with its own. Refused before 0.6.0. */
+  /** Answered with digests of a list of pins, which the sender compares with its own. */
   digests: {
     /** `replicas`: the pins that the receiver holds. `records`: those that the sender has, according to the records. */
     of: word('subject', ['replicas', 'records']),
@@ -297,7 +295,7 @@ const answer = rows('answer', 'kind', {
     freeBytes: maybe(size),
     /** The member has lost a block, and does not know yet which copies are affected. */
     isDamaged: flag,
-    /** The size of all the member's blocks, its own folders included. Only in the answer to `used`, from 0.4.0 on. */
+    /** The size of all the member's blocks, its own folders included. Only in the answer to `used`. */
     storedBytes: maybe(size),
   },
 })

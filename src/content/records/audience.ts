@@ -1,5 +1,5 @@
 // Which members want to hear of the writes that this peer issues. Each member reports the prefixes that it watches
-// (watch-reports.ts). One that has not, such as a member of a release before 0.6.0, is assumed to watch everything.
+// (watch-reports.ts). One that has not is assumed to watch everything.
 
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'

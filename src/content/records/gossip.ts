@@ -150,7 +150,7 @@ export class Gossip implements Disposable {
 
     for (const { news, recipients } of this.#take()) {
       const isFew = recipients.length <= recordLimits.newsRecipientsMax
-      // A member that has not reported which keys it watches may run an older release, without a topic of its own.
+      // A member that has not reported which keys it watches may not listen on a topic of its own yet.
       const goesDirectly = !isSmall && isFew && recipients.every((peer) => audience.hasReported(peer))
       if (!goesDirectly) {
         forAll.add(news)

@@ -2,8 +2,9 @@
 // which a name points, or a pin's label. A lookup thus reads only the records that may match. The index changes in the
 // same transaction as the record. It may list too much, so readers check the records.
 //
-// Older releases change records without the index. A clean stop therefore *seals* it with a hash of all records. If the
-// seal is missing or does not match at the next start, the worker builds the index again.
+// `sealRow` is empty once the index is complete. Release 0.7.0 *sealed* it at a clean stop with a hash of all records,
+// because its predecessors changed records without the index. If the row is missing or the seal does not match, the
+// worker builds the index.
 //
 // Callers must not have two writes in flight.
 import { sameBytes } from '../../base/bytes.ts'
@@ -30,7 +31,7 @@ interface IndexDeps {
   digest(): Uint8Array
 }
 
-/** Also the value of `sealRow` while the index is complete but not sealed. */
+/** Also the value of `sealRow` once the index is complete. */
 const emptyValue = new Uint8Array(0)
 
 /** The pause between two slices of a build, in which requests are served. */
@@ -85,10 +86,6 @@ export class IndexedTable implements Table, Worker {
       if (!key.startsWith(prefix)) return
       yield key
     }
-  }
-
-  async seal(): Promise<void> {
-    if (this.#isUnsealed) await this.#deps.table.write([{ put: sealRow, value: this.#deps.digest() }])
   }
 
   status(): string {

@@ -20,7 +20,7 @@ export interface SurveyDeps {
 
 export interface SurveyAnswer {
   peer: PeerId
-  /** The epoch of the member's ring. Releases before 0.6.0 report neither this nor `isReceiving`. */
+  /** The epoch of the member's ring. */
   epoch: string | undefined
   isReceiving: boolean
 }

@@ -6,7 +6,6 @@
 // The rows are divided into numbered *partitions*, and a tally has one *cell* of sums for each partition and kind of
 // row. summary-rows.ts describes how the summary is stored: as a *head*, *parts* of the tally, and index *entries*.
 //
-// Before a summary is stored, older releases are excluded from the catalog, since they would change only the rows.
 // Callers must not have two writes of one row in flight.
 import { decode, encode } from '@ipld/dag-cbor'
 import { type Clock, sleep } from '../../base/clock.ts'

@@ -60,9 +60,9 @@ const registerShape = map('register', {
    */
   era: count('era'),
   writers: list('list of writers', positionShape, limits.membersMax),
-  /** The member to which writes are forwarded, and the latest such writes. A member before 0.6.0 drops this field. */
+  /** The member to which writes are forwarded, and the latest such writes. */
   preferred: maybe(row('member', { peer: peerId, tickets: list('list of tickets', ticket, commitLimits.ticketsMax) })),
-  /** The latest conditional deletions. A member before 0.7.0 drops this field. */
+  /** The latest conditional deletions. */
   receipts: maybe(receiptsShape),
 })
 export type Register = TypeOf<typeof registerShape>

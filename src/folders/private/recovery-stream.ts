@@ -25,7 +25,7 @@ export const kitService = '/potluck/kit/1'
 
 const folderId = text('folder', limits.folderWriterCharactersMax)
 export const kitRequestBytesMax = 1_024
-/** `isDrill`: the holder checks that the blocks are on its disk. Up to potluck 0.4.0 it only consults its catalog. */
+/** `isDrill`: the holder checks that the blocks are on its disk. */
 export const kitRequests = message(
   row('request', { kit: text('ID', 16), folder: maybe(folderId), isDrill: maybe(flag) }),
   {

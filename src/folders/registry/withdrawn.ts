@@ -1,6 +1,6 @@
 // Before a machine joins another cluster, the definitions of its folders are moved out of its records. Otherwise they
-// would become siblings of that cluster's definitions with the same names, and a member that runs potluck 0.2.0 would
-// merge the folders. folder-names.ts publishes them again.
+// would become siblings of that cluster's definitions with the same names. relisting.ts publishes them again, under
+// another name if the cluster uses theirs.
 
 import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
 import { limits } from '../../core/limits.ts'

@@ -194,6 +194,6 @@ export function obstacleText({ reason, machine, peerId }) {
     untracked: 'No machine that is online tracks these copies. Start the others.',
     plain: `${name} is a storage machine, and keeps only private folders.`,
     exposed: `${name} has data without a proven copy in another zone. Open this view on that machine.`,
-    silent: `${name} gave no answer. Start it, or update it if it runs an earlier release.`,
+    silent: `${name} gave no answer. Start it.`,
   }[reason]
 }

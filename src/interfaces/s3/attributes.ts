@@ -52,7 +52,7 @@ const attributeFields = {
 const attributesShape = row('attributes', attributeFields)
 const storedAttributes = message(attributesShape, { bytesMax, refuse })
 
-/** Only a conditional write adds this field, so all others store the same bytes as releases before 0.7.0. */
+/** Only a conditional write adds this field. */
 const callId = maybe(exactBytes('call ID', s3Limits.callIdBytes))
 const withCallId = message(row('attributes', { ...attributeFields, callId }), { bytesMax, refuse })
 

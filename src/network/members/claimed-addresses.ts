@@ -9,7 +9,7 @@ export function claimedAddresses(addresses: string[]): string[] {
   const withoutPeerIds = addresses.map(withoutPeerId)
   const usable = [...new Set(withoutPeerIds)].filter((address) => address.length <= limits.addressCharactersMax).sort()
 
-  // potluck before 0.5.0 cannot dial WebSocket, so all WebSocket addresses but the first are ranked last.
+  // Members prefer TCP, so all WebSocket addresses but the first are ranked last.
   // The pattern matches a `/ws` or `/wss` component.
   const webSockets = withoutPeerIds.filter((address) => /\/wss?(\/|$)/.test(address))
   const spareWebSockets = new Set(webSockets.slice(1))

@@ -134,8 +134,7 @@ export class LocalDiscovery implements Worker, Disposable {
     for (const link of this.#links.values()) this.#close(link)
   }
 
-  // One query per service, because earlier potluck versions read only the first question. The query includes this
-  // peer's own record as a known answer, which keeps it from answering itself.
+  // The query includes this peer's own record as a known answer, which keeps it from answering itself.
   #query(link: Link): void {
     for (const name of this.#deps.services()) {
       const query = { questions: [{ name, type: 'PTR' as const }], answers: answersFor(name, this.#instance, []) }

@@ -68,7 +68,7 @@ const request = rows('request', 'type', {
         annotations: row('annotations', annotations),
       }),
     ),
-    /** See `ObjectWrite`. A member before 0.7.0 ignores it. */
+    /** See `ObjectWrite`. */
     callId: maybe(bytes('call ID', 32)),
   },
 })

@@ -133,7 +133,7 @@ export class LinkReachability {
     return { place, by: undefined, isOutside: false, opened }
   }
 
-  /** Asks a member to probe the URLs. Returns no results if it does not answer or runs an older release. */
+  /** Asks a member to probe the URLs. Returns no results if it does not answer. */
   async #ask(
     { calls, nameOf }: Others,
     { peer, remote, relayed }: Others['connected'][number],

@@ -54,7 +54,7 @@ export async function handOverKey(
 
   throw new NodeError(
     'NO_HEIR',
-    `this machine has not left, because no other took over the access key '${name}'${failure}; that needs an online admin with potluck 0.6.0 or later and the same access to the key's folders`,
+    `this machine has not left, because no other took over the access key '${name}'${failure}; that needs an online admin with the same access to the key's folders`,
     { retryable: true },
   )
 }

@@ -34,8 +34,8 @@ export interface MachinesDeps {
 
 export const machinePrefix = 'machine/'
 /**
- * Older releases ignore names with punctuation. So a machine's main record has its basic name, without punctuation, and
- * a second record, whose key ends in this suffix, has the full name.
+ * A machine's main record has its basic name, without punctuation, and a second record, whose key ends in this suffix,
+ * has the full name.
  */
 const fullSuffix = '/full'
 
@@ -120,7 +120,7 @@ export class MachineNameSync extends WakeableWorker {
       return whileActive(backOff.mostMs)
     }
 
-    // Back off while a name is missing: a new member publishes its name soon, but one of an older release never does.
+    // Back off while a name is missing: a new member publishes its name soon, unless it has been switched off.
     if (hasExchanged) this.#incompleteExchanges++
     return { next: 'later', delayMs: backOffMs(this.#incompleteExchanges, backOff) }
   }

@@ -31,7 +31,7 @@ const report = maps('report', 'kind', {
     isUnreachable: flag,
     /** In the order of the question. */
     copies: list('list of copies', copyState, askedMax),
-    /** In the same order. Releases before 0.7.0 do not send it. */
+    /** In the same order. */
     records: maybe(list('list of provider records', recordState, askedMax)),
     /** The URL at which its public gateway listens. */
     gateway: maybe(sentence('URL', textMax)),
@@ -80,8 +80,6 @@ export function whyUnannounced(answers: readonly Answer[]): string {
 
   if (showing.some(({ hasDht }) => hasDht)) return 'no DHT server or hub has accepted the record'
   if (showing.length > 0) return "no DHT server or hub is reachable; check 'public.bootstrap' on the serving members"
-  if (hosts.some(({ records }) => !records))
-    return 'a serving member runs a release before 0.7.0, and cannot confirm it'
   return whyUnserved(answers, 0)
 }
 

@@ -53,7 +53,7 @@ export class ServedCopies {
   }
 
   /**
-   * Makes the table agree with the roots, which are all that releases before 0.7.0 change. Unless `isServing`, it ends
+   * Makes the table agree with the roots, which are all that releases before 0.7.0 stored. Unless `isServing`, it ends
    * every copy.
    */
   adoptRoots({ isServing }: { isServing: boolean }): void {
@@ -97,7 +97,7 @@ export class ServedCopies {
     const { store, index, online, announcer } = this.#deps
     const id = copyIdOf(cid)
 
-    // Rename the root, so that an earlier release cannot take it for a published one.
+    // Rename the root, so that `isKept` and `adoptRoots` no longer take it for a published one.
     if (this.isKept(id)) await store.pins.keep(endedPrefix + id, cid, { drops: rootPrefix + id })
     await announcer()?.withdraw(cid, { signal })
     await index.remove(id, signal)

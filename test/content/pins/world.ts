@@ -79,8 +79,8 @@ export class World implements AsyncDisposable {
   #view: View = viewOf([])
   /** The requests between members. */
   readonly requests: (Request & { to: PeerId })[] = []
-  /** Members whose release has no summaries. */
-  readonly older = new Set<string>()
+  /** Members whose summaries never match the records. */
+  readonly mismatching = new Set<string>()
   /** Awaited before a question about a summary arrives. */
   digestsSlowly: (() => Promise<void>) | undefined
   /** Awaited before a holder's report arrives. */
@@ -346,8 +346,7 @@ export class World implements AsyncDisposable {
         const asked = requests.decode(request)
         this.requests.push({ ...asked, to: peer })
         if (asked.kind === 'digests') await this.digestsSlowly?.()
-        if (asked.kind === 'digests' && this.older.has(peer))
-          throw new CoreError('CALL_REFUSED', 'an unknown request', { cause: { code: 'PIN_INVALID' } })
+        if (asked.kind === 'digests' && this.mismatching.has(peer)) return withWrongDigests(await ask(asked))
         const liar = this.peers.get(peer)?.lies
         if (liar && (asked.kind === 'audit' || asked.kind === 'hold')) return await lie(asked, liar, ask)
         if (asked.kind === 'report' && this.peers.get(self)?.lies) return await ask({ kind: 'used' })
@@ -363,6 +362,12 @@ export class World implements AsyncDisposable {
 type Liar = Exclude<Peer['lies'], false>
 
 /** It says that it holds everything, looks at nothing, and can prove nothing. */
+function withWrongDigests(bytes: Uint8Array): Uint8Array {
+  const answer = answers.decode(bytes)
+  if (answer.kind !== 'digests') return bytes
+  return answers.encode({ ...answer, digests: answer.digests?.map((byte) => ~byte) })
+}
+
 async function lie(
   asked: Request & { kind: 'audit' | 'hold' },
   how: Liar,

@@ -78,7 +78,7 @@ test('a watch that began while its member was cut off is reported later, and out
   assert.deepEqual(cluster.heard, new Set(cluster.keys))
 })
 
-test('a member that reports nothing, like one of an older release, is sent every write', async () => {
+test('a member that reports nothing is sent every write', async () => {
   await using cluster = await started({ workers: false })
   cluster.watch('feed/')
   await cluster.write()

@@ -133,7 +133,7 @@ test('the name of a new member is read at once, even if only other machines stor
   assert.equal(woken, 1)
 })
 
-test('a name with punctuation reaches others whole, and older releases in a form that they accept', async () => {
+test('a name with punctuation reaches others whole, and the main record has its basic form', async () => {
   const records = new Shared()
   using own = machine(records, laptop, "Anna's MacBook (2)")
   using other = machine(records, attic, 'attic')

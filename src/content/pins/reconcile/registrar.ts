@@ -46,10 +46,6 @@ export class Registrar {
 
     if (this.unregisteredCount > 0) return
 
-    // An older potluck would pin without deleting `registeredRow`, and the pass would then be skipped by mistake. So
-    // write the row only if older versions refuse to open this store, which they do once `rows.isStored` is true.
-    if (!holdings.rows.isStored) return
-
     const value = encode(Math.max(0, Math.round(clock.nowMs())))
     await table.write([{ put: registeredRow, value }], { isDeferred: true })
   }

@@ -22,7 +22,7 @@ export const nameOf = ({ name, peerId }) => name ?? `machine ${peerId.slice(-6)}
 export const isAway = ({ liveness }) => liveness === 'dead'
 
 /**
- * Describes a member's used and free space. Before potluck 0.4.0, members report only what they keep for others.
+ * Describes a member's used and free space.
  * @param {MemberInfo} member
  */
 export function spaceText(member) {

@@ -27,7 +27,7 @@ const reasons = {
 const warningTexts = (machines) => ({
   unnamed: `The copies on ${machines} do not count as off-site until “Zone” is set in the settings there.`,
   case: `The zones of ${machines} differ only in upper and lower case. Give each house one name in the settings.`,
-  unreported: `${machines} has not answered, so this list may be incomplete. Update potluck there if it runs an earlier release.`,
+  unreported: `${machines} has not answered, so this list may be incomplete.`,
 })
 
 /** @param {{ offSite: import('../../../api/off-site.ts').OffSite, self: string }} props */

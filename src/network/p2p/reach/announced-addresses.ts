@@ -42,7 +42,7 @@ export function announcedAddresses(
     ...withoutAliases(ipv6),
     ...all.filter(isRelayed),
     ...rendezvous,
-    // Versions before 0.5.0 cannot dial WebSocket addresses, so these come last in case the list is truncated.
+    // One WebSocket address is enough, so these come last in case the list is truncated.
     ...webSocket.slice(1),
     ...spareWebSocket,
   ]

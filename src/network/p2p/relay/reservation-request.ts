@@ -85,7 +85,7 @@ function relayAddresses(
   }
   const sorted = [...found.values()].sort((a, b) => rank(a) - rank(b))
 
-  // Keep one of each kind: browsers can dial only WebSocket, and earlier potluck versions only TCP.
+  // Keep one of each kind: browsers can dial only WebSocket, and some programs only TCP.
   const byKind = Map.groupBy(sorted, isWebSocket)
   const firstOfEachKind = Array.from(byKind.values(), ([first]) => first!)
   const others = sorted.filter((address) => !firstOfEachKind.includes(address))

@@ -1,5 +1,5 @@
 // Members send each other their own problems and the absences that they have observed. They do so only when they
-// connect and when a member's problems change. Storage machines and earlier potluck versions take no part.
+// connect and when a member's problems change. Storage machines take no part.
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
