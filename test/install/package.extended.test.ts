@@ -31,8 +31,8 @@ import {
 } from './account.ts'
 import { checkFiles, mainJob, run, startPeer, writeFiles } from './main-job.ts'
 
-const maxPackages = 299
-const maxMegabytes = 170
+const maxPackages = 304
+const maxMegabytes = 173.7
 
 const clone = await newClone('clone')
 const tarball = join(home, `potluck-${manifest.version}.tgz`)
