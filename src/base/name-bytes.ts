@@ -1,7 +1,7 @@
 // A name in a DAG is bytes, which need not be UTF-8. In text, each invalid byte is the unpaired surrogate U+DC00 plus
 // its value, as in Python's "surrogateescape". Different names therefore stay different, and `isWellFormed` is false
 // exactly for those that are not UTF-8. Pure.
-import { isUtf8 } from './wide-units.ts'
+import { isUtf8 } from 'node:buffer'
 
 const escapeBase = 0xdc00
 const escapedByte = /([\udc80-\udcff])/u

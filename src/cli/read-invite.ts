@@ -1,7 +1,7 @@
 // Reads the invite for `potluck join` or `setup` from the arguments or from stdin, and checks its format before a home
 // directory is created.
 import { addAbortSignal } from 'node:stream'
-import { decodeText } from '../base/text-file.ts'
+import { encodingOf } from '../base/text-file.ts'
 import { limits } from '../core/limits.ts'
 import { isRendezvous } from '../core/rendezvous.ts'
 import { NetError } from '../network/p2p/errors.ts'
@@ -33,12 +33,7 @@ async function readStdin({ output, signal }: Context): Promise<string> {
   return decodeMessage(bytes)
 }
 
-/** Decodes a message around an invite or a ticket, however it was saved. */
+/** Decodes a message around an invite or a ticket. Invalid bytes garble only the message, since the code is ASCII. */
 export function decodeMessage(bytes: Buffer): string {
-  try {
-    return decodeText(bytes)
-  } catch {
-    // The encoding is unknown. Latin-1 may garble the surrounding message, but not the code in it, which is ASCII.
-    return bytes.toString('latin1')
-  }
+  return new TextDecoder(encodingOf(bytes)).decode(bytes)
 }

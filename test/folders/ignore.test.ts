@@ -24,7 +24,6 @@ test('patterns match what their author meant, and no more', () => {
     ['Icon[\r]', 'Icon\r', 'Icons'],
     ['Bu\u0308ro', 'Büro', 'Buro'],
     ['Büro', 'Bu\u0308ro', 'Bäro'],
-    [Buffer.from('has\xb3a', 'latin1'), 'hasła', 'hasta'],
   ] as const) {
     const matches = matcherOf([parseRules(Buffer.from(rules))])
     assert.deepEqual([matches(ignored), matches(shared)], [true, false], `${rules}`)

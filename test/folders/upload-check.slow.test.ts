@@ -47,6 +47,25 @@ test('a bucket refuses such keys only if it has a directory', async () => {
   for (const key of [...ignoredPaths, ...longPaths]) await client(server, 'backup').put(key, bytes)
 })
 
+test('rules in another encoding stop uploads and links, but not reading, until they are replaced', async () => {
+  const { folders, links } = desk.peer
+  const putRules = (encoding: BufferEncoding) =>
+    folders.put('scans', '.potluckignore', Readable.from([Buffer.from('B\u00fcro', encoding)]))
+  desk.writeAll('scans', { a: 'a' })
+  await folders.share(desk.at('scans'))
+  await desk.peer.wait()
+
+  await putRules('latin1')
+  const paused = { code: 'FOLDER_PAUSED', message: /'\.potluckignore' cannot be read: it is not in UTF-8/ }
+  await assert.rejects(folders.put('scans', 'B\u00fcro', Readable.from([bytes])), paused)
+  await assert.rejects(links.create('scans'), paused)
+  assert.equal(await client(desk, 'scans').text('a'), 'a')
+
+  await putRules('utf8')
+  await assert.rejects(folders.put('scans', 'B\u00fcro', Readable.from([bytes])), refused)
+  await folders.put('scans', 'b', Readable.from([bytes]))
+})
+
 test('a link refuses them too, without naming its directory', async () => {
   const { reading, routing, links, thumbnails, opening } = desk.peer
   const listener = { host: '127.0.0.1', port: 0, network: 'private', token: 'token' }

@@ -103,6 +103,8 @@ export class Catalog implements AsyncDisposable {
   readonly #totals: BlockTotals
   /** How many writers protect each block from garbage collection, by the text of its key. */
   readonly #protectionCounts = new Map<string, number>()
+  /** The format version before this process changed anything. It is 1 for a new catalog. */
+  readonly versionAtOpen: number
   /** Whether the current format version is known to be durable. */
   #isFormatCurrent: boolean
   /** The `held` flag of an entry is ignored if it was set before this generation. */
@@ -117,9 +119,9 @@ export class Catalog implements AsyncDisposable {
     this.#flush = flush
 
     this.#meta = root.openDB<number, string>({ name: 'meta' })
-    const version = this.#meta.get('version') ?? 1
-    requireKnownVersion(version, directory)
-    this.#isFormatCurrent = version === catalogVersion
+    this.versionAtOpen = this.#meta.get('version') ?? 1
+    requireKnownVersion(this.versionAtOpen, directory)
+    this.#isFormatCurrent = this.versionAtOpen === catalogVersion
     this.#totals = new BlockTotals(this.#meta)
     this.counts = this.#totals.counts
 

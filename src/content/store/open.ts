@@ -298,6 +298,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#catalog.isRecovered
   }
 
+  get catalogVersionAtOpen(): number {
+    return this.#catalog.versionAtOpen
+  }
+
   /** Rises whenever a block becomes readable, in the store or in a user's file. */
   get additions(): number {
     return this.#catalog.counts.additions

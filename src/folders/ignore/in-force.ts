@@ -57,6 +57,16 @@ export function onlyDeletesRules([local, shared]: readonly string[]): boolean {
   return remaining.join('\n') === local
 }
 
+/** The parsed rules of an ignore file in the shared state. Throws FOLDER_PAUSED. */
+export function sharedRulesOf({ name, content }: Pick<SharedRuleFile, 'name' | 'content'>): string {
+  try {
+    if (content instanceof Error) throw content
+    return parseRules(content)
+  } catch (error) {
+    throw unreadableRules(name, error)
+  }
+}
+
 export function unreadableRules(path: string, cause: unknown): FoldersError {
   return new FoldersError('FOLDER_PAUSED', `the rules in '${path}' cannot be read: ${sentenceOf(cause)}`)
 }

@@ -2,7 +2,7 @@
 // private files. So a pattern with a common mistake also matches what its author evidently meant, and a malformed one
 // is an error. Pure.
 import ignore from 'ignore'
-import { decodeLines, type TextLine } from '../../base/text-file.ts'
+import { decodeText } from '../../base/text-file.ts'
 
 /** The accepted names of an ignore file. Notepad and TextEdit add an extension and hide it. */
 export const ruleFileNames: readonly string[] = ['.potluckignore', '.potluckignore.txt', '.potluckignore.rtf']
@@ -14,17 +14,17 @@ export function isRuleFile(path: string): boolean {
 
 /** The file's patterns, one per line, in NFC. Throws a SyntaxError that says what to correct. */
 export function parseRules(bytes: Uint8Array): string {
-  const lines = decodeLines(bytes)
+  const lines = decodeText(bytes).split('\n')
 
   const patterns = lines.flatMap((line, index) => {
     // Rejoin the usual pattern for macOS icon files. The carriage return in its brackets has split it into two lines.
-    const isIconPattern = line.text.endsWith('Icon[') && lines[index + 1]?.text === ']'
-    if (isIconPattern) return [`${line.text.slice(0, -1)}[\r]`]
+    const isIconPattern = line.endsWith('Icon[') && lines[index + 1] === ']'
+    if (isIconPattern) return [`${line.slice(0, -1)}[\r]`]
 
-    const isBlankOrComment = /^\s*(#|$)/.test(line.text)
+    const isBlankOrComment = /^\s*(#|$)/.test(line)
     if (isBlankOrComment) return []
 
-    const fault = faultOf(line.text)
+    const fault = faultOf(line)
     if (fault) throw new SyntaxError(`line ${index + 1} ${fault}`)
     return readingsOf(line)
   })
@@ -55,14 +55,11 @@ function faultOf(line: string): string | undefined {
 }
 
 /** The pattern as git reads it, and what else its author may have meant. Negations are never widened. */
-function readingsOf({ text, isGuessed }: TextLine): string[] {
+function readingsOf(text: string): string[] {
   if (text.trimStart().startsWith('!')) return [text]
 
   const meant = withoutMistakes(text)
-  // If the file's encoding had to be guessed, an accented letter may stand for any other.
-  const widened = isGuessed && !meant.includes('[') ? meant.replace(/\P{ASCII}/gu, '[\u00a1-\ud7ff]') : meant
-
-  return [...new Set([text, widened, ...braceExpansionsOf(widened)])]
+  return [...new Set([text, meant, ...braceExpansionsOf(meant)])]
 }
 
 /** Corrects what a shell or another program would accept, but git takes literally. */

@@ -16,8 +16,6 @@ export interface Syntax {
   foldsCase: boolean
   /** The escape character. If it is not a backslash, a backslash separates directories. */
   escape: string
-  /** The code page is unknown, so an accented letter may stand for any other. */
-  isGuessed?: boolean
 }
 
 // The pieces of regular expressions that `ruleOf` inserts, and that `exampleOf` takes out again.
@@ -36,12 +34,10 @@ export function ruleOf(line: string, syntax: Syntax): SyncthingRule {
 
   const isAnchored = glob.startsWith('/')
   const isNegated = prefixes.includes('!')
-  // A guessed letter matches more paths. That is safe for ignoring, but a `!` pattern could then share too much.
-  const isGuessed = syntax.isGuessed === true && !isNegated
 
   const start = isAnchored ? atRoot : atAnyDepth
   // `start` replaces a leading `/` or `**/`.
-  const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), { ...syntax, isGuessed })
+  const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), syntax)
   const end = glob.endsWith('/') ? '' : endOfName
   const source = start + body + end
   requireValid(source)
@@ -61,7 +57,7 @@ function requireValid(source: string): void {
 }
 
 /** Translates a glob into a regular expression. */
-function sourceOf(glob: string, { escape: escaping, isGuessed }: Syntax): string {
+function sourceOf(glob: string, { escape: escaping }: Syntax): string {
   const tokenPatterns = [
     `${RegExp.escape(escaping || '\\')}(.)`, // an escaped character, which is captured
     /\/\*\*\//.source, // `/**/`
@@ -80,7 +76,7 @@ function sourceOf(glob: string, { escape: escaping, isGuessed }: Syntax): string
     if (token === '/**/') return anyDirectories
     if (token === '*') return '[^/]*'
     if (token.startsWith('*')) return '.*'
-    if (token === '?' || (isGuessed && /\P{ASCII}/u.test(token))) return '[^/]'
+    if (token === '?') return '[^/]'
 
     if (token === '{') {
       openBraces++

@@ -3,7 +3,7 @@
 // it is given.
 import { posix } from 'node:path'
 import { sentenceOf } from '../../base/errors.ts'
-import { decodeLines } from '../../base/text-file.ts'
+import { decodeText } from '../../base/text-file.ts'
 import { limits } from '../../core/limits.ts'
 import { ruleOf, type SyncthingRule, type Syntax } from './syncthing-patterns.ts'
 
@@ -57,7 +57,7 @@ class RuleReader {
     if (this.#bytesLeft < 0) throw new SyntaxError('the included files are too large')
 
     const syntax = { ...this.#defaultSyntax }
-    for (const [index, { text, isGuessed }] of decodeLines(bytes).entries()) {
+    for (const [index, text] of decodeText(bytes).split('\n').entries()) {
       const line = text.trim().normalize('NFC')
       if (line === '' || line.startsWith('//')) continue
 
@@ -65,7 +65,7 @@ class RuleReader {
       try {
         if (directive === 'include') await this.include(includedPath(file, value))
         else if (directive) syntax.escape = value
-        else this.rules.push(ruleOf(line, { ...syntax, isGuessed }))
+        else this.rules.push(ruleOf(line, syntax))
       } catch (error) {
         throw new SyntaxError(`line ${index + 1} of '${file}': ${sentenceOf(error)}`)
       }

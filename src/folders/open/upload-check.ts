@@ -3,9 +3,9 @@
 import type { Abortable } from '../../base/abort.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { limits } from '../../core/limits.ts'
+import { sharedRulesOf } from '../ignore/in-force.ts'
 import { type Ignores, ignoring, rulesText } from '../ignore/left-out.ts'
 import { placedRules } from '../ignore/nested.ts'
-import { parseRules } from '../ignore/patterns.ts'
 import { isRulesPath } from '../ignore/protection.ts'
 import { longNamesIn } from '../map/names.ts'
 import { StateLookup } from '../state/lookup.ts'
@@ -42,7 +42,7 @@ export class UploadCheck {
     return options.path !== undefined || others.some(({ keeps }) => keeps !== 'nothing')
   }
 
-  /** Throws NAME_INVALID, and FOLDER_PAUSED if the ignore rules cannot be fetched. */
+  /** Throws NAME_INVALID, and FOLDER_PAUSED if the ignore rules cannot be fetched or parsed. */
   async require({ names, isFolder = false, replaces = false }: Arriving, options: Abortable): Promise<void> {
     const path = names.join('/')
     const refusal = (why: string): FilesError => new FilesError('NAME_INVALID', `${JSON.stringify(path)} ${why}`)
@@ -73,9 +73,9 @@ export class UploadCheck {
     }
     const files = await new StateLookup(source, this.#folder.options.id, { isComplete: true }).ruleFiles(options)
 
-    // An invalid ignore file pauses the directories, which `status` reports.
+    // An ignore file that is too large or no file pauses the directories, which `status` reports.
     const rules = files.flatMap(({ name, content }) =>
-      content instanceof Error ? [] : placedRules(name, parseRules(content)),
+      content instanceof Error ? [] : placedRules(name, sharedRulesOf({ name, content })),
     )
     const text = rulesText(rules, undefined)
     if (text !== this.#rules.text) this.#rules = { text, ignores: ignoring(text) }

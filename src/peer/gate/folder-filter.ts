@@ -10,10 +10,9 @@ import { unixfsV1 } from '../../content/files/unixfs/profiles.ts'
 import type { Part } from '../../content/files/unixfs/unixfs.ts'
 import { sha256Text } from '../../core/block.ts'
 import type { BlockReader, BlockWriter } from '../../core/ports.ts'
-import { FoldersError } from '../../folders/errors.ts'
+import { sharedRulesOf } from '../../folders/ignore/in-force.ts'
 import { type Ignores, ignoring, rulesText } from '../../folders/ignore/left-out.ts'
 import { placedRules } from '../../folders/ignore/nested.ts'
-import { parseRules } from '../../folders/ignore/patterns.ts'
 import type { MapView } from '../../folders/map/item-marks.ts'
 import { emptyState } from '../../folders/map/join.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
@@ -46,10 +45,7 @@ export async function folderViewOf(
   const source = { reader, fetchDag, nodes, state: { ...emptyState, top }, ruleCache }
   const lookup = new StateLookup(source, '', { isComplete: true })
 
-  const files = (await lookup.ruleFiles(options)).map(({ name, content }) => {
-    if (!(content instanceof Error)) return placedRules(name, parseRules(content))
-    throw new FoldersError('FOLDER_PAUSED', `the rules in '${name}' cannot be read: ${content.message}`)
-  })
+  const files = (await lookup.ruleFiles(options)).map((file) => placedRules(file.name, sharedRulesOf(file)))
 
   const texts = [rulesText(files, undefined), localRules].filter((text) => text !== '')
   const matchers = texts.map(ignoring)

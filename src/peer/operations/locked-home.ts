@@ -17,6 +17,7 @@ import { shrinkCatalog } from '../../content/store/shrink-catalog.ts'
 import { finishChange } from '../home/change.ts'
 import { type Config, mergeConfig, readSettings } from '../home/config.ts'
 import { withDiskDefaults } from '../home/config-disks.ts'
+import { convertConfigToUtf8 } from '../home/config-migration.ts'
 import { settingWarning } from '../home/config-warnings.ts'
 import { noteNewCatalog } from '../home/copied.ts'
 import { type Home, outsideStores } from '../home/home.ts'
@@ -71,6 +72,7 @@ export async function openLockedHome(
   store.room.space = () => blockSpace({ home, store })
   scope.defer(home.guard(() => store.requireHome()))
   if (oldCatalog) await noteNewCatalog({ home, store }, oldCatalog).catch(logged(log, 'note the new catalog'))
+  await convertConfigToUtf8({ home, store, log })
   await finishChange({ home, store })
   const outside = new OutsideStores({ directory: home.at(outsideStores), clock, random })
   await outside.load().catch(logged(log, 'find unfinished fetches'))

@@ -54,12 +54,14 @@ export async function adoptSecret(
 }
 
 async function inviteIn(path: string): Promise<Invite | RoleInvite> {
-  const bytes = await buffer(createReadStream(path, { end: limits.inviteMessageCharactersMax })).catch((error) => {
-    throw invalid(`the secret file ${path} cannot be read: ${sentenceOf(error)}`)
-  })
+  const text = await buffer(createReadStream(path, { end: limits.inviteMessageCharactersMax }))
+    .then(decodeText)
+    .catch((error) => {
+      throw invalid(`the secret file ${path} cannot be read: ${sentenceOf(error)}`)
+    })
 
   try {
-    return decodeInvite(decodeText(bytes))
+    return decodeInvite(text)
   } catch {
     throw invalid(`${path} must contain one complete cluster secret, as '${commands.secret()}' prints it`)
   }

@@ -8,8 +8,7 @@ import { userShell } from './sandbox.ts'
 const rules = '.env\r\nB\u00fccher\r\n'
 const encodings = {
   'UTF-16LE': Buffer.from(`\ufeff${rules}`, 'utf16le'),
-  'UTF-16BE without a BOM': Buffer.from(rules, 'utf16le').swap16(),
-  'Windows-1252': Buffer.from(rules, 'latin1'),
+  'UTF-16BE': Buffer.from(`\ufeff${rules}`, 'utf16le').swap16(),
   'CR line ends': Buffer.from(rules.replaceAll('\n', '')),
 }
 

@@ -139,7 +139,7 @@ test('settings are shown as people write them, and read back as the same', () =>
 
 test('config.json is read however an editor saved it', async () => {
   const text = '{\r\n  // mine\r\n  "name": "Zoë\'s PC", "capacity": "1,5TB", "mdns": "No",\r\n}'
-  for (const bytes of [`\ufeff${text}`, Buffer.from(`\ufeff${text}`, 'utf16le'), Buffer.from(text, 'latin1')]) {
+  for (const bytes of [`\ufeff${text}`, Buffer.from(`\ufeff${text}`, 'utf16le')]) {
     await writeFile(home.at('config.json'), bytes)
     assert.deepEqual(await readSettings(home), { name: "Zoë's PC", capacity: 1.5e12, mdns: false })
   }
