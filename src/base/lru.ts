@@ -1,24 +1,21 @@
 // A cache that evicts the least recently used entries once their total weight exceeds `most`. A read counts as a use.
 // Entries weigh 1 by default; weigh them in bytes if other peers control their size.
+import { LRUCache } from 'lru-cache'
 
 export class Lru<K, V> {
-  readonly #entries = new Map<K, V>()
-  readonly #weightMax: number
-  readonly #weigh: (value: V) => number
-  #weight = 0
-  /** The most recently used key. `get` does not reinsert it, since that costs many times as much as a read. */
-  #newest: K | undefined
-  /**
-   * An iterator whose next entry is the oldest. It is reused because a new one would first have to skip all deleted
-   * entries, which would make each eviction linear in the map's size.
-   */
-  #evictionIterator: MapIterator<[K, V]> | undefined
-  #appendsSinceEviction = 0
+  readonly #entries: LRUCache<K & {}, V & {}>
+  readonly #evicted: [K, V][] = []
 
-  /** `weigh` must always return the same weight for a value. */
+  /** `most` must be a positive integer. Weights are rounded up to positive integers. */
   constructor(most: number, weigh: (value: V) => number = () => 1) {
-    this.#weightMax = most
-    this.#weigh = weigh
+    // The option `max` would allocate every slot at once, and most caches stay nearly empty.
+    this.#entries = new LRUCache({
+      maxSize: most,
+      sizeCalculation: (value) => Math.max(1, Math.ceil(weigh(value))),
+      dispose: (value, key, reason) => {
+        if (reason === 'evict') this.#evicted.push([key, value])
+      },
+    })
   }
 
   get size(): number {
@@ -26,59 +23,39 @@ export class Lru<K, V> {
   }
 
   get(key: K): V | undefined {
-    const value = this.#entries.get(key)
-    if (value !== undefined && key !== this.#newest) {
-      this.#entries.delete(key)
-      this.#append(key, value)
-    }
-    return value
+    return this.#entries.get(key!)
   }
 
   /** Reads without counting as a use. */
   peek(key: K): V | undefined {
-    return this.#entries.get(key)
+    return this.#entries.peek(key!)
   }
 
-  /** Stores the value and returns the evicted entries. They include the new one if it alone exceeds the limit. */
+  /** Stores the value and returns the evicted entries. A value that alone exceeds the limit evicts only itself. */
   set(key: K, value: V): [K, V][] {
-    this.delete(key)
-    this.#append(key, value)
-    this.#weight += this.#weigh(value)
+    this.#entries.set(key!, value!)
+    if (!this.#entries.has(key!)) return [[key, value]]
 
-    const evicted: [K, V][] = []
-    while (this.#weight > this.#weightMax) {
-      this.#evictionIterator ??= this.#entries.entries()
-      this.#appendsSinceEviction = 0
-      const oldest = this.#evictionIterator.next().value as [K, V]
-      this.delete(oldest[0])
-      evicted.push(oldest)
-    }
-
-    return evicted
-  }
-
-  #append(key: K, value: V): void {
-    this.#entries.set(key, value)
-    this.#newest = key
-
-    // Drop an iterator that is not being advanced, because it keeps all earlier hash tables of the map in memory.
-    this.#appendsSinceEviction++
-    if (this.#appendsSinceEviction > this.#entries.size) this.#evictionIterator = undefined
+    return this.#evicted.splice(0)
   }
 
   delete(key: K): boolean {
-    const value = this.#entries.get(key)
-    if (!this.#entries.delete(key)) return false
-    this.#weight -= this.#weigh(value as V)
+    const isLast = this.#entries.size === 1 && this.#entries.has(key!)
+    if (!isLast) return this.#entries.delete(key!)
+
+    // The library's `delete` of the last entry would clear every slot that the cache has ever used. Evict it instead.
+    this.#entries.pop()
+    this.#evicted.length = 0
     return true
   }
 
+  /** Least recently used first. */
   values(): IterableIterator<V> {
-    return this.#entries.values()
+    return this.#entries.rvalues() as IterableIterator<V>
   }
 
-  /** Least recently used first. Entries deleted during the iteration are skipped. */
+  /** Least recently used first. The current entry may be deleted during the iteration. */
   [Symbol.iterator](): IterableIterator<[K, V]> {
-    return this.#entries.entries()
+    return this.#entries.rentries() as IterableIterator<[K, V]>
   }
 }

@@ -40,7 +40,7 @@ test('the LRU cache matches a simple list model for any weights', () => {
   const step = fc.record({ key: fc.nat(8), weight: fc.nat(4), what: fc.constantFrom('set', 'get', 'delete') })
   const weighing = fc.constantFrom<[(weight: number) => number, ((weight: number) => number)?]>(
     [() => 1],
-    [(weight) => weight, (weight) => weight],
+    [(weight) => Math.max(1, weight), (weight) => weight],
   )
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 5 }), weighing, fc.array(step, { maxLength: 60 }), (most, given, steps) => {
@@ -54,8 +54,9 @@ test('the LRU cache matches a simple list model for any weights', () => {
         model = model.filter((entry) => entry !== known)
         if (what === 'get' && known) model.push(known)
         if (what === 'set') {
-          model.push([key, weight])
           const gone: typeof model = []
+          if (weigh(weight) > most) gone.push([key, weight])
+          else model.push([key, weight])
           while (model.reduce((sum, [, each]) => sum + weigh(each), 0) > most) gone.push(model.shift()!)
           assert.deepEqual(lru.set(key, weight), gone)
         }
