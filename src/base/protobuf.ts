@@ -1,11 +1,13 @@
 // The subset of protobuf that external formats need: varints and length-delimited fields. The writers return lists of
 // chunks, and the reader accepts untrusted input. The reader skips fixed-width fields, and leaves it to callers to
 // ignore unknown field numbers.
+import { type Reader, reader, writer } from 'protons-runtime'
 import { BaseError } from './errors.ts'
-import { readVarint, varintBytes } from './frames.ts'
 
 /** The lowest three bits of a field's tag. The other bits are the field's number. */
 const wireTypes = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const
+
+const safeVarintBytesMax = 8
 
 export interface Field {
   number: number
@@ -16,44 +18,28 @@ export interface Field {
 }
 
 export function varintField(number: number, value: number): Uint8Array[] {
-  return [varintBytes(number * 8 + wireTypes.varint), varintBytes(value)]
+  return [headOf(number, wireTypes.varint, value)]
 }
 
 export function bytesField(number: number, ...pieces: Uint8Array[]): Uint8Array[] {
   const length = pieces.reduce((sum, piece) => sum + piece.byteLength, 0)
-  return [varintBytes(number * 8 + wireTypes.bytes), varintBytes(length), ...pieces]
+  return [headOf(number, wireTypes.bytes, length), ...pieces]
+}
+
+function headOf(number: number, wireType: number, valueOrLength: number): Uint8Array {
+  return writer()
+    .uint32(number * 8 + wireType)
+    .uint64Number(valueOrLength)
+    .finish()
 }
 
 /** The fields of a message, in order. Their `bytes` share memory with `message`. Throws PROTOBUF_INVALID. */
 export function* fields(message: Uint8Array): Generator<Field> {
-  const cursor = new MessageCursor(message)
+  const input = reader(message)
 
-  while (cursor.position < message.byteLength) {
-    const tag = cursor.takeVarint()
-    const number = Math.floor(tag / 8)
-    if (number === 0) throw invalidError()
-
-    switch (tag % 8) {
-      case wireTypes.varint: {
-        const from = cursor.position
-        const value = cursor.takeVarint()
-        yield { number, value, bytes: message.subarray(from, cursor.position) }
-        break
-      }
-      case wireTypes.bytes: {
-        const length = cursor.takeVarint()
-        yield { number, value: 0, bytes: cursor.take(length) }
-        break
-      }
-      case wireTypes.fixed64:
-        cursor.take(8)
-        break
-      case wireTypes.fixed32:
-        cursor.take(4)
-        break
-      default:
-        throw invalidError()
-    }
+  while (input.pos < input.len) {
+    const field = nextField(input)
+    if (field) yield field
   }
 }
 
@@ -63,44 +49,41 @@ export function firstField(message: Uint8Array, number: number): Uint8Array | un
   return undefined
 }
 
-/** Reads a message from its start to its end. */
-class MessageCursor {
-  position = 0
-  readonly #message: Uint8Array
-
-  constructor(message: Uint8Array) {
-    this.#message = message
-  }
-
-  takeVarint(): number {
-    const { value, next } = wireVarint(this.#message, this.position)
-    this.position = next
-    return value
-  }
-
-  take(length: number): Uint8Array {
-    const start = this.position
-    if (start + length > this.#message.byteLength) throw invalidError()
-
-    this.position += length
-    return this.#message.subarray(start, this.position)
-  }
-}
-
-// Reads a varint. Values from 2^53 on and negative values do not fit a safe integer, and are returned as 0.
-function wireVarint(message: Uint8Array, at: number): { value: number; next: number } {
+/** Undefined for a fixed-width field. */
+function nextField(input: Reader): Field | undefined {
   try {
-    return readVarint(message, at)
-  } catch {
-    // Such a varint has 8 to 10 bytes, of which only the last is below 0x80.
-    for (let index = 7; index < 10; index++) {
-      const isLast = (message[at + index] ?? 0x80) < 0x80
-      if (isLast) return { value: 0, next: at + index + 1 }
+    const tag = nextVarint(input)
+    const number = Math.floor(tag / 8)
+    const wireType = tag % 8
+    if (number === 0) throw new RangeError('a field has the number 0')
+
+    if (wireType === wireTypes.fixed64 || wireType === wireTypes.fixed32) {
+      input.skipType(wireType)
+      return undefined
     }
-    throw invalidError()
+    if (wireType !== wireTypes.varint && wireType !== wireTypes.bytes) throw new RangeError('unknown wire type')
+
+    const varintAt = input.pos
+    const value = nextVarint(input)
+    if (wireType === wireTypes.varint) return { number, value, bytes: input.buf.subarray(varintAt, input.pos) }
+
+    const contentAt = input.pos
+    input.skip(value)
+    return { number, value: 0, bytes: input.buf.subarray(contentAt, input.pos) }
+  } catch (cause) {
+    throw new BaseError('PROTOBUF_INVALID', 'the message is not valid protobuf', { cause })
   }
 }
 
-function invalidError(): BaseError {
-  return new BaseError('PROTOBUF_INVALID', 'the message is not valid protobuf')
+/** Values from 2^53 on and negative values are returned as 0. `uint32` and `bytes` would silently drop high bits. */
+function nextVarint(input: Reader): number {
+  const start = input.pos
+  const value = input.int64Number()
+
+  // The library accepts a varint that is cut off after its third or fourth byte.
+  const isComplete = (input.buf[input.pos - 1] ?? 0x80) < 0x80
+  if (!isComplete) throw new RangeError('a varint is cut off')
+
+  const isSafe = input.pos - start <= safeVarintBytesMax && Number.isSafeInteger(value)
+  return isSafe ? value : 0
 }
