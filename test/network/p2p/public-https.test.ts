@@ -16,7 +16,7 @@ test('private addresses are recognized in every wrapping', () => {
 })
 
 test('neither an address, a name nor a redirect reaches a forbidden host', async (t) => {
-  const pem = selfSigned({ hosts: ['127.0.0.1'], serial: randomBytes(16), nowMs: Date.now() })
+  const pem = await selfSigned({ hosts: ['127.0.0.1'], serial: randomBytes(16), nowMs: Date.now() })
   const server = createServer({ cert: pem, key: pem }, ({ url }, response) => {
     const location = url === '/loop' ? url : url.split('?to=')[1]
     if (location) response.writeHead(302, { location })

@@ -76,7 +76,7 @@ test('without the secret, only the door answers', async () => {
 test('TLS needs a certificate, and one that the client trusts', async (t) => {
   for (const address of [wss, '/ip6/::1/tcp/0/wss', '/dns4/localhost/tcp/0/ws'])
     await assert.rejects(testHost({ listen: [tcp, address] }), { code: 'LISTEN_FAILED' })
-  const pem = selfSigned({ hosts: ['127.0.0.1'], serial: randomBytes(16), nowMs: Date.now() })
+  const pem = await selfSigned({ hosts: ['127.0.0.1'], serial: randomBytes(16), nowMs: Date.now() })
   await using host = await testHost({ listen: [wss], certificate: async () => ({ cert: pem, key: pem }) })
   await using client = await testHost()
   await assert.rejects(client.network.connect(addressOf(host)), /unknown authority/)
@@ -134,7 +134,7 @@ test('a local proxy that is not configured is reported once', () => {
 
 test('a renewed certificate is served without a restart', async (t) => {
   const made = (serial) => selfSigned({ hosts: ['127.0.0.1'], serial: Buffer.alloc(16, serial), nowMs: Date.now() })
-  let pem = made(0x11)
+  let pem = await made(0x11)
   const { clock, port } = await listening(t, [], async () => ({ cert: pem, key: pem }))
   const served = async () => {
     const socket = connectTls({ host: '127.0.0.1', port, rejectUnauthorized: false })
@@ -144,7 +144,7 @@ test('a renewed certificate is served without a restart', async (t) => {
     return serialNumber
   }
   assert.match(await served(), /1111$/)
-  pem = made(0x22)
+  pem = await made(0x22)
   await clock.advance(60_000)
   await served()
   assert.match(await served(), /2222$/)

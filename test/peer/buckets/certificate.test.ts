@@ -34,7 +34,7 @@ async function serves({ address }, pem) {
 
 test('a listener takes a renewed certificate, and keeps the old one until the key has followed', async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-tls-'))
-  const [old, renewed] = [issue(), issue()]
+  const [old, renewed] = [await issue(), await issue()]
   const settings = filesIn(directory, old)
   const clock = { ...systemClock, timer: (_, fire) => systemClock.timer(5, fire) }
   const warnings = []
@@ -50,18 +50,18 @@ test('a listener takes a renewed certificate, and keeps the old one until the ke
 
 test('a certificate that is about to expire is a problem until it is renewed', async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-tls-'))
-  const settings = filesIn(directory, issue(Date.now() - 800 * 86_400_000))
+  const settings = filesIn(directory, await issue(Date.now() - 800 * 86_400_000))
   await using cluster = new Cluster()
   const { peer } = await cluster.start('nas', settings)
   assert.partialDeepStrictEqual((await peer.status()).problems, [{ kind: 'certificate' }])
   assert.equal((await Array.fromAsync(peer.doctor())).filter(({ check }) => check === 'certificate').length, 1)
-  filesIn(directory, issue(Date.now()))
+  filesIn(directory, await issue(Date.now()))
   assert.deepEqual((await peer.status()).problems, [])
 })
 
 test('doctor names a certificate that is unusable or about to expire', async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-tls-'))
-  const settings = filesIn(directory, issue())
+  const settings = filesIn(directory, await issue())
   const after = async (days) => {
     const { ok, message } = await certificateCheck(settings, issuedMs + days * 86_400_000)
     return `${ok ? 'ok' : 'ill'}: ${message}`
@@ -70,7 +70,7 @@ test('doctor names a certificate that is unusable or about to expire', async () 
   assert.equal(await after(700), 'ok: tls.cert is valid until 2028-03-31')
   assert.equal(await after(750), 'ill: tls.cert expires on 2028-03-31')
   assert.equal(await after(900), 'ill: tls.cert expired on 2028-03-31')
-  writeFileSync(settings['tls.key'], issue())
+  writeFileSync(settings['tls.key'], await issue())
   assert.match(await after(0), /^ill: .*another certificate/)
   assert.equal(await certificateCheck({ 'tls.cert': '', 'tls.key': '' }, issuedMs), undefined)
 })

@@ -14,14 +14,14 @@ import { selfSigned } from '../../../src/interfaces/http/devices/self-signed.ts'
 const dayMs = 86_400_000
 const halfCertificate = '-----BEGIN CERTIFICATE-----\nAAAA\n'
 
-test('any hosts, serial and date give a certificate that meets the rules of Apple', () => {
+test('any hosts, serial and date give a certificate that meets the rules of Apple', async () => {
   const subjects = fc.record({
     hosts: fc.array(fc.oneof(fc.ipV4(), fc.domain()), { minLength: 1, maxLength: 32 }),
     serial: fc.uint8Array({ minLength: 16, maxLength: 16 }),
     nowMs: fc.integer({ min: 0, max: Date.UTC(2060, 0) }),
   })
-  const holds = fc.property(subjects, (subject) => {
-    const pem = selfSigned(subject)
+  const holds = fc.asyncProperty(subjects, async (subject) => {
+    const pem = await selfSigned(subject)
     const x509 = new X509Certificate(pem)
     const [fromMs, toMs] = [x509.validFromDate.getTime(), x509.validToDate.getTime()]
     assert.ok(x509.verify(x509.publicKey) && x509.checkPrivateKey(createPrivateKey(pem)) && !x509.ca)
@@ -32,13 +32,18 @@ test('any hosts, serial and date give a certificate that meets the rules of Appl
     )
     assert.ok(fromMs < subject.nowMs && subject.nowMs < toMs && toMs - fromMs < 825 * dayMs)
   })
-  fc.assert(holds, { seed: 1, numRuns: 60 })
+  await fc.assert(holds, { seed: 1, numRuns: 60 })
 })
 
-test('openssl accepts it for a TLS server', { skip: spawnSync('openssl', ['version']).error && 'no openssl' }, () => {
+test('openssl accepts it for a TLS server', {
+  skip: spawnSync('openssl', ['version']).error && 'no openssl',
+}, async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-certificate-'))
   const path = join(directory.path, 'devices.pem')
-  writeFileSync(path, selfSigned({ hosts: ['192.168.1.7', 'nas.lan'], serial: randomBytes(16), nowMs: Date.now() }))
+  writeFileSync(
+    path,
+    await selfSigned({ hosts: ['192.168.1.7', 'nas.lan'], serial: randomBytes(16), nowMs: Date.now() }),
+  )
   const strictly = ['verify', '-x509_strict', '-check_ss_sig', '-purpose', 'sslserver', '-CAfile', path]
   const verify = (ip: string) => spawnSync('openssl', [...strictly, '-verify_ip', ip, path], { encoding: 'utf8' })
   assert.equal(verify('192.168.1.7').stderr, '')
@@ -72,7 +77,7 @@ test('the certificate is replaced only if damaged, about to expire, or lacking t
 test('a configured one that TLS cannot use is refused with the names of the settings', async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-certificate-'))
   const path = join(directory.path, 'chain.pem')
-  writeFileSync(path, selfSigned({ hosts: ['nas.lan'], serial: randomBytes(16), nowMs: 0 }) + halfCertificate)
+  writeFileSync(path, (await selfSigned({ hosts: ['nas.lan'], serial: randomBytes(16), nowMs: 0 })) + halfCertificate)
   const loading = certificateFor({ settings: { 'tls.cert': path, 'tls.key': path } }, { hosts: [], mayReplace: false })
   await assert.rejects(loading, { code: 'CONFIG_INVALID', message: /tls\.cert and tls\.key/ })
 })

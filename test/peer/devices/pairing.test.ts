@@ -134,7 +134,7 @@ test('a configured certificate is used, with its names', async () => {
   await using machines = new Cluster()
   const nas = machines.create('nas', onLoopback)
   const make = () => selfSigned({ hosts: ['localhost', 'nas.example'], serial: randomBytes(16), nowMs: Date.now() })
-  const [cert, key] = [nas.write('cert.pem', make()), nas.write('key.pem', make())]
+  const [cert, key] = [nas.write('cert.pem', await make()), nas.write('key.pem', await make())]
   Object.assign(nas.settings, { 'tls.cert': cert, 'tls.key': key, insecure: true })
   await nas.start()
   await assert.rejects(nas.peer.ui({ pair: true }), { code: 'CONFIG_INVALID', message: /another certificate/ })

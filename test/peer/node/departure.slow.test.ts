@@ -81,7 +81,7 @@ test('a member that has not met its cluster yet does not call a key wrong', asyn
 test('the remote API needs TLS beyond loopback, and the client speaks it', async (t) => {
   await assert.rejects(open('secure', { 'api.remote': '0.0.0.0:0' }), /would be unencrypted/)
 
-  const pem = selfSigned({ hosts: ['127.0.0.1'], serial: new Uint8Array(16).fill(1), nowMs: Date.now() })
+  const pem = await selfSigned({ hosts: ['127.0.0.1'], serial: new Uint8Array(16).fill(1), nowMs: Date.now() })
   const file = join(directory, 'server.pem')
   await writeFile(file, pem)
   const trusted = getCACertificates()

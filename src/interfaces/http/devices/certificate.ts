@@ -11,7 +11,6 @@ import {
   type TlsSettings,
 } from '../../../peer/home/certificate.ts'
 import type { Home } from '../../../peer/home/home.ts'
-import { selfSigned } from './self-signed.ts'
 
 const renewBeforeMs = 30 * 86_400_000
 const hostsMax = 32
@@ -49,7 +48,8 @@ export async function certificateFor(
   if (isUsable && (!mayReplace || isCertified(x509, names[0]!)))
     return { pem: { cert: storedPem, key: storedPem }, x509, isSelfSigned: true }
 
-  const newPem = selfSigned({ hosts: names.slice(0, hostsMax), serial: random.bytes(16), nowMs })
+  const { selfSigned } = await import('./self-signed.ts')
+  const newPem = await selfSigned({ hosts: names.slice(0, hostsMax), serial: random.bytes(16), nowMs })
   await home.writeDeviceCertificate(newPem)
   return { pem: { cert: newPem, key: newPem }, x509: new X509Certificate(newPem), isSelfSigned: true }
 }
