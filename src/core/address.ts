@@ -28,17 +28,3 @@ export function httpsUrlOf(address: string): string | undefined {
   const relative = path.replaceAll(/%2f/gi, '/').replace(/^\//, '')
   return URL.parse(`${origin}/${relative}`)?.href.replace(/\/$/, '')
 }
-
-// The rate-limiting key of an address. For IPv6 it is the /64 prefix, since a household can use any address in it.
-export function clientOf(address: string): string {
-  if (!address.includes(':') || address.startsWith('::ffff:')) return address
-
-  const [head = '', tail] = address.split('::')
-  const groups = head.split(':')
-  if (tail === undefined) return groups.slice(0, 4).join(':')
-
-  // Expand `::` to the groups of zeros for which it stands.
-  const tailGroups = tail.split(':')
-  const zeros = Array.from({ length: 8 - groups.length - tailGroups.length }, () => '0')
-  return [...groups, ...zeros, ...tailGroups].slice(0, 4).join(':')
-}

@@ -1,5 +1,6 @@
 // Handles a gateway request for content: parses its host and path, checks access, and replies with the content, a
 // redirect or an error message.
+
 import type { IncomingMessage } from 'node:http'
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
@@ -12,6 +13,7 @@ import { times } from '../../core/times.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import type { Reading, ReadOptions, Resolved } from '../../peer/operations/reading.ts'
 import type { NameResolvers } from '../../peer/operations/refs.ts'
+import { accepts } from '../http/accept.ts'
 import { hasToken } from '../http/listen.ts'
 import { isLoopbackClient as isThisMachine } from '../http/request-rate.ts'
 import { type Listener, refusalOf } from './access.ts'
@@ -235,7 +237,7 @@ export function errorReplyFor(error: unknown, accept = ''): Pick<Reply, 'status'
   const status = isRefused ? error.status : statusOf(error)
   const why = isRefused ? error.message : describeError(error).message
 
-  const isPage = /\btext\/html\b/i.test(accept)
+  const isPage = accepts(accept, 'text/html')
   const title = titles[status] ?? 'This did not work'
   const text = isPage ? `${pageHead(title, '')}<h1>${title}</h1><p>${escaped(why)}</p></body></html>\n` : `${why}\n`
 

@@ -1,8 +1,10 @@
 // Parses a gateway request into a content path and a response format. The path is split first and each segment is then
 // decoded once, so an encoded slash can never act as a separator. Pure.
 // Format: https://specs.ipfs.tech/http-gateways/path-gateway/
+import { parse as parseMediaType } from 'content-type'
 import { percentDecoded } from '../../base/name-bytes.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { acceptedTypes, accepts } from '../http/accept.ts'
 
 export type Kind = 'ipfs' | 'ipns' | 'name'
 export type Format = keyof typeof mediaTypes
@@ -63,7 +65,7 @@ export function parseContentRequest(url: string, accept = '', origin?: Origin): 
   const query = new URLSearchParams(search.join('?'))
   const names = rest.split('/').map(decodedName)
   const format = formatOf(query.get('format'), accept)
-  const forPeople = format.format === undefined && /\btext\/html\b/i.test(accept)
+  const forPeople = format.format === undefined && accepts(accept, 'text/html')
 
   return { kind: kind as Kind, names, path, query, filename: filenameIn(query), origin, forPeople, ...format }
 }
@@ -99,35 +101,25 @@ function formatOf(wanted: string | null, accept: string): Pick<ContentRequest, '
 
   // The parameters, such as a CAR's version, can still come from the Accept header.
   const format = formatNamed(wanted)
-  const ranges = accept.split(',').map(acceptedOf)
-  const range = ranges.find((candidate) => candidate.format === format)
-
-  return { format, isLenient: false, parameters: range?.parameters ?? new Map() }
+  return { format, isLenient: false, parameters: parametersOf(format, accept) }
 }
 
-/** The first format of `mediaTypes` that the Accept header lists, if any. */
+/** The format of `mediaTypes` that the Accept header prefers, if any. */
 function formatInAccept(accept: string): Pick<ContentRequest, 'format' | 'isLenient' | 'parameters'> {
-  if (!/application\//i.test(accept)) return noFormat
+  const [format] = acceptedTypes(accept).flatMap((type) => formats.filter((known) => mediaTypes[known] === type))
+  if (!format) return noFormat
 
-  const ranges = accept.split(',').map(acceptedOf)
-  const range = ranges.find((candidate) => candidate.format !== undefined)
-  const format = range?.format
-
-  return { format, isLenient: format === 'json' || format === 'cbor', parameters: range?.parameters ?? new Map() }
+  return { format, isLenient: format === 'json' || format === 'cbor', parameters: parametersOf(format, accept) }
 }
 
-/** Parses one media range of an Accept header. `format` is undefined for a type that is not in `mediaTypes`. */
-function acceptedOf(range: string): Pick<ContentRequest, 'format' | 'parameters'> {
-  const [type = '', ...pairs] = range.toLowerCase().split(';')
-  const format = formats.find((known) => mediaTypes[known] === type.trim())
-
-  const parameters = new Map<string, string>()
-  for (const pair of pairs) {
-    const [name = '', value = ''] = pair.split('=', 2)
-    parameters.set(name.trim(), value.trim())
-  }
-
-  return { format, parameters }
+/** The parameters with which the Accept header first lists the format. */
+function parametersOf(format: Format, accept: string): Map<string, string> {
+  const ranges = accept
+    .toLowerCase()
+    .split(',')
+    .map((range) => parseMediaType(range))
+  const range = ranges.find(({ type }) => type === mediaTypes[format])
+  return new Map(Object.entries(range?.parameters ?? {}))
 }
 
 function formatNamed(wanted: string): Format {

@@ -3,13 +3,9 @@ import { pipeline, Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { createGzip, gzip } from 'node:zlib'
 import type { FastifyReply } from 'fastify'
+import { acceptsGzip } from './accept.ts'
 
 export const gzipHeaders = { 'content-encoding': 'gzip', vary: 'accept-encoding' }
-
-/** Whether Accept-Encoding lists gzip, and not with the weight `q=0`, which refuses it. */
-export function acceptsGzip(headers: Record<string, string | string[] | undefined>): boolean {
-  return /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/.test(String(headers['accept-encoding']))
-}
 
 /** Compresses `pieces` at the pace of the consumer, and passes on their errors. */
 export async function* gzipped(pieces: AsyncIterable<string>): AsyncGenerator<Uint8Array> {

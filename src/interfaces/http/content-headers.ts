@@ -1,15 +1,14 @@
 // Helpers for the headers of file responses: the name in Content-Disposition, and If-None-Match. Pure.
+import { encodeExtended } from 'content-disposition'
 
-/** The `filename` parameters of Content-Disposition, in ASCII and in UTF-8. */
+/**
+ * The `filename` parameters of Content-Disposition, in ASCII and in UTF-8. The library's `create` leaves out the quotes
+ * around a plain name, which the conformance suite for IPFS gateways requires.
+ */
 export function filenameParameters(filename: string | undefined): string {
   if (filename === undefined) return ''
   const asciiName = filename.replace(/[^\x20-\x7e]|["\\]/gu, '_')
-  // RFC 8187 also forbids these four characters, which `encodeURIComponent` leaves.
-  const encoded = encodeURIComponent(filename.toWellFormed()).replace(
-    /['()*]/g,
-    (character) => `%${character.charCodeAt(0).toString(16)}`,
-  )
-  return `; filename="${asciiName}"; filename*=UTF-8''${encoded}`
+  return `; filename="${asciiName}"; filename*=${encodeExtended(filename.toWellFormed())}`
 }
 
 /** Whether `If-None-Match` matches the ETag, by weak comparison. */

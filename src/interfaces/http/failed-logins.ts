@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { Slots } from '../../base/slots.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
-import { clientOf } from '../../core/address.ts'
+import { clientOf } from '../../core/client-address.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 
 const loginLimits = {

@@ -1,5 +1,6 @@
 // Parses byte ranges from the Range header and from `entity-bytes` of a CAR request. If a header has several ranges,
-// only the first is served, as HTTP allows. Pure.
+// only the first satisfiable one is served, as HTTP allows. Pure.
+import { parse as parseRange } from 'range-parser'
 import { NodeError } from '../../peer/home/errors.ts'
 
 export interface Bytes {
@@ -7,25 +8,18 @@ export interface Bytes {
   length: number
 }
 
+/** The bit in the library's result code for a range that is not well-formed. */
+const malformedFlag = 1
+
 /** Returns undefined (send everything) for a missing or malformed header, and `none` for an unsatisfiable range. */
 export function rangeOf(header: string | undefined, sizeBytes: number): Bytes | 'none' | undefined {
-  // The first range is `FROM-TO`, `FROM-` or `-LENGTH`. Any further ones are ignored.
-  const [, from = '', to = ''] = /^bytes=\s*(\d{0,30})-(\d{0,30})\s*(,[\d\s,-]*)?$/.exec(header ?? '') ?? []
-  if (from === '' && to === '') return undefined
-  if (from === '') return suffix(Number(to), sizeBytes)
+  if (header === undefined) return undefined
 
-  const first = Number(from)
-  const askedLast = to === '' ? Number.POSITIVE_INFINITY : Number(to)
-  if (askedLast < first) return undefined
-  if (first >= sizeBytes) return 'none'
+  const { code, type, ranges } = parseRange(sizeBytes, header)
+  if (type !== 'bytes' || code & malformedFlag) return undefined
 
-  const last = Math.min(askedLast, sizeBytes - 1)
-  return { offset: first, length: last - first + 1 }
-}
-
-function suffix(length: number, sizeBytes: number): Bytes | 'none' {
-  const given = Math.min(length, sizeBytes)
-  return given > 0 ? { offset: sizeBytes - given, length: given } : 'none'
+  const [first] = ranges
+  return first ? { offset: first.start, length: first.end - first.start + 1 } : 'none'
 }
 
 /**

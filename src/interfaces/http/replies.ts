@@ -1,14 +1,9 @@
-// Helpers for HTTP responses: content negotiation, backpressure, client disconnects and unread request bodies.
+// Helpers for HTTP responses: backpressure, client disconnects and unread request bodies.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { messageFor } from '../../api/reword.ts'
 import { CodedError, sentenceOf } from '../../base/errors.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
-
-export function accepts(request: FastifyRequest, type: string): boolean {
-  const ranges = (request.headers.accept ?? '').split(',')
-  return ranges.some((range) => range.split(';', 1)[0]?.trim().toLowerCase() === type)
-}
 
 /** Writes `piece` and resolves when its buffer can be reused: the OS has accepted it, or the connection has closed. */
 export function writeAndFlush(

@@ -5,7 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { RateLimiter } from '../../base/token-bucket.ts'
-import { clientOf } from '../../core/address.ts'
+import { clientOf } from '../../core/client-address.ts'
 import { times } from '../../core/times.ts'
 import { httpLimits } from './limits.ts'
 

@@ -3,6 +3,7 @@
 // (IPIP-513). Only IPNS records can be PUT, because they are signed. The specification has no signature for provider
 // announcements, so providers use the DHT instead.
 // Protocol: https://specs.ipfs.tech/routing/http-routing-v1/
+
 import { createHash } from 'node:crypto'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { CID } from 'multiformats/cid'
@@ -14,8 +15,9 @@ import type { Provider } from '../../core/peer.ts'
 import { readPeerId } from '../../core/peer-id.ts'
 import type { RoutedPeer, RoutingIndex } from '../../core/routing-index.ts'
 import { times } from '../../core/times.ts'
+import { accepts } from './accept.ts'
 import { httpTimes } from './limits.ts'
-import { accepts, drained } from './replies.ts'
+import { drained } from './replies.ts'
 import { type Filters, filtered, filtersOf, type PeerRecord } from './routing-filters.ts'
 
 export interface RoutingDeps {
@@ -91,7 +93,7 @@ async function sendRecords(
   const records = distinctFiltered(find(gone.signal), filters)
   const first = await records.next()
 
-  const isStream = accepts(request, ndjson)
+  const isStream = accepts(request.headers.accept, ndjson)
   const freshMs = first.done ? httpTimes.routingEmptyFreshMs : httpTimes.routingFreshMs
   reply.header('content-type', isStream ? ndjson : json)
   setCacheHeaders(reply, clock, freshMs, httpTimes.routingStaleMs)
@@ -155,7 +157,7 @@ async function getIpns(
 ): Promise<FastifyReply> {
   const name = nameOf(request.params.name)
   if (!name) return refuse(reply, 400, 'this is not an IPNS name of an Ed25519 key')
-  if (!accepts(request, ipnsRecord)) return refuse(reply, 406, `ask again with 'Accept: ${ipnsRecord}'`)
+  if (!accepts(request.headers.accept, ipnsRecord)) return refuse(reply, 406, `ask again with 'Accept: ${ipnsRecord}'`)
 
   const record = await index.ipns(name)
   if (!record) {

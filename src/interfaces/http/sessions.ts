@@ -1,7 +1,9 @@
 // Browser sessions for the page. A request needs two credentials: an HttpOnly, SameSite cookie, and a pass that only
 // the page knows. The cookie alone is not enough, because browsers send it to every port of a host, and thus to other
 // local servers. Both are HMACs and no session is stored, so sessions survive a restart of the peer.
+
 import { createHmac, randomBytes } from 'node:crypto'
+import { parseCookie } from 'cookie'
 import type { FastifyRequest } from 'fastify'
 import type { Clock } from '../../base/clock.ts'
 import { httpTimes } from './limits.ts'
@@ -79,9 +81,7 @@ export class Sessions {
 
   /** The session in the Cookie header, if its MAC is correct and it has not expired by `atMs`. */
   #sessionIn(header: string | undefined, atMs: number): string | undefined {
-    const prefix = `${this.#cookieName}=`
-    const cookie = header?.split(/; */).find((pair) => pair.startsWith(prefix))
-    const value = cookie?.slice(prefix.length) ?? ''
+    const value = parseCookie(header ?? '')[this.#cookieName] ?? ''
     const [until = '', nonce = '', mac = ''] = value.split('.')
 
     const session = `${until}.${nonce}`

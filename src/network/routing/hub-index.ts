@@ -2,6 +2,7 @@
 // connected ones that report their HTTP port. A hub that fails or sends invalid data is skipped for a while, and does
 // not affect the others. Searches also work without hubs.
 
+import merge from 'it-merge'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
@@ -9,7 +10,6 @@ import { sentenceOf } from '../../base/errors.ts'
 import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
-import { merged } from '../../base/merged.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Network, Searching } from '../../core/ports.ts'
@@ -72,7 +72,7 @@ export class HubIndex {
   async *providers(cid: CID, { signal, onPause }: Searching = {}): AsyncGenerator<PeerInfo> {
     const askedUrls = new Set<string>()
     const answers = this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, askedUrls, { signal, onPause }))
-    yield* merged(answers)
+    yield* merge(...answers)
   }
 
   /** Tests every hub by looking up this peer, and returns the status of each. */

@@ -1,6 +1,7 @@
 // The protocol by which a connected hub reports the port on which it answers HTTP queries for the providers of a CID.
 // The host is taken from the connection, so a hub cannot direct a peer's queries to a third machine. Only hubs serve
 // this protocol.
+import ipaddr from 'ipaddr.js'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader, varintBytes } from '../../base/frames.ts'
@@ -56,12 +57,15 @@ export async function askHubPort(
 export function hubUrl({ remote }: Pick<Connected, 'remote'>, port: number, network: 'private' | 'open') {
   const [, family, host = ''] = /^\/(ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/\d+$/.exec(remote) ?? []
   if (family === undefined) return undefined
-  if (network === 'private' && !localHost.test(host)) return undefined
+  if (network === 'private' && !isOnLocalNetwork(host)) return undefined
 
   const hostInUrl = family === 'ip6' ? `[${host}]` : host
   return `http://${hostInUrl}:${port}`
 }
 
-/** Loopback, private, unique local and link-local addresses. */
-const localHost =
-  /^(127\.|10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|169\.254\.|::1$|f[cd][0-9a-f]{2}:|fe[89ab][0-9a-f]:)/i
+/** Unlike `isLocalIp`, this leaves out carrier-grade NAT, where the traffic crosses a provider's network. */
+function isOnLocalNetwork(host: string): boolean {
+  return ipaddr.isValid(host) && localRanges.includes(ipaddr.parse(host).range())
+}
+
+const localRanges: readonly string[] = ['loopback', 'private', 'uniqueLocal', 'linkLocal']

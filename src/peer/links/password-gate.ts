@@ -3,7 +3,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
-import { clientOf } from '../../core/address.ts'
+import { clientOf } from '../../core/client-address.ts'
 import { linkLimits, linkTimes } from './limits.ts'
 import { isPassword, type Link } from './link-table.ts'
 

@@ -397,7 +397,8 @@ test('a connected hub reports its port, and a remote one is not queried over pla
     '/ip4/203.0.113.7/tcp/1',
     '/ip4/172.32.0.1/tcp/1',
     '/ip6/2001:db8::1/tcp/1',
-    '/dns4/hub.example/tcp/1',
+    '/ip4/100.64.0.1/tcp/1',
+    '/dns4/10.hub.example/tcp/1',
   ]) {
     assert.equal(hubUrl(at(host), 8102, 'private'), undefined)
     assert.ok(hubUrl(at(host), 8102, 'open'))

@@ -1,6 +1,8 @@
 // How HTTP clients give a link's password. A browser that enters the right one gets a cookie, valid for this link until
 // the password changes; other clients use Basic authentication.
+
 import { createHmac } from 'node:crypto'
+import { parseCookie } from 'cookie'
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { PasswordGate, PasswordResult } from '../../../peer/links/password-gate.ts'
 import { sameText } from '../../http/listen.ts'
@@ -44,9 +46,5 @@ function cookieOf({ secret, password }: Link): string {
 }
 
 function hasCookie(link: Link, cookies: string): boolean {
-  const expected = cookieOf(link)
-  return cookies.split(';').some((cookie) => {
-    const [name, value = ''] = cookie.trim().split('=')
-    return name === cookieName && sameText(value, expected)
-  })
+  return sameText(parseCookie(cookies)[cookieName] ?? '', cookieOf(link))
 }

@@ -14,6 +14,7 @@ import type { PasswordResult } from '../../../peer/links/password-gate.ts'
 import type { Reading } from '../../../peer/operations/reading.ts'
 import type { ThumbnailSize } from '../../../peer/thumbnails/sizes.ts'
 import type { Thumbnails } from '../../../peer/thumbnails/thumbnails.ts'
+import { accepts } from '../../http/accept.ts'
 import { type Reply, unstored } from '../reply.ts'
 import { contentReply, type Wanted } from './content-replies.ts'
 import { checkCredentials } from './credentials.ts'
@@ -54,7 +55,7 @@ export class LinkPages {
       return await send(plain(200, this.#deps.links.answer(question)))
     }
 
-    const isBrowser = /\btext\/html\b/.test(String(headers.accept))
+    const isBrowser = accepts(headers.accept, 'text/html')
     const link = this.#find(secret)
     const names = namesIn(subPath ?? '')
 

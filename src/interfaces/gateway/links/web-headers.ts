@@ -1,7 +1,9 @@
 // Decides which headers a *hub*, a reachable peer through which others connect, passes between a visitor and a link's
 // owner. All owners share the hub's origin, so none may get credentials that are meant for another, or send a header
 // that has an effect beyond its own path. Pure.
+
 import type { IncomingHttpHeaders } from 'node:http'
+import { parseCookie, stringifyCookie } from 'cookie'
 import { type HeaderList, headerList } from '../../../peer/links/web-protocol.ts'
 import { common } from './replies.ts'
 
@@ -45,11 +47,11 @@ const hubPolicy =
   "default-src 'self' data: 'unsafe-inline'; worker-src 'none'; form-action 'self'; frame-ancestors 'self'"
 
 export function headersForOwner(headers: IncomingHttpHeaders): HeaderList {
-  const cookies = headers.cookie?.split(/;\s*/).filter((cookie) => cookie.startsWith('potluck-link='))
+  const linkCookie = parseCookie(headers.cookie ?? '')['potluck-link']
 
   return headerList({
     ...Object.fromEntries(requestNames.map((name) => [name, headers[name]])),
-    cookie: cookies?.join('; '),
+    cookie: linkCookie && stringifyCookie({ 'potluck-link': linkCookie }),
     authorization: headers.authorization?.match(/^Basic .*/i)?.[0],
   })
 }

@@ -1,11 +1,12 @@
 // The hub's end of a web link. A *hub* is a reachable peer through which others connect. It passes a request for
 // `/at/PEER/link/…` to that peer, the link's *owner*, if it is connected, and streams the reply back. Nothing is stored
 // or logged, because the URL is the link's secret.
+
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { BaseError } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
 import { RateLimiter } from '../../../base/token-bucket.ts'
-import { clientOf } from '../../../core/address.ts'
+import { clientOf } from '../../../core/client-address.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { readPeerId } from '../../../core/peer-id.ts'
 import type { Channel, Network } from '../../../core/ports.ts'
@@ -17,6 +18,7 @@ import {
   webLimits,
   writeHead,
 } from '../../../peer/links/web-protocol.ts'
+import { accepts } from '../../http/accept.ts'
 import { httpLimits } from '../../http/limits.ts'
 import { abortOnDisconnect, drained, dropBody } from '../../http/replies.ts'
 import { ConcurrencyLimiter, isLoopbackClient } from '../../http/request-rate.ts'
@@ -231,7 +233,7 @@ function refuse({ request, response }: Visit, why: keyof typeof refusals): void 
     ...(why === 'method' && { allow: methods.join(', ') }),
   }
 
-  const isBrowser = /\btext\/html\b/.test(request.headers.accept ?? '')
+  const isBrowser = accepts(request.headers.accept, 'text/html')
   const { headers, body } = isBrowser
     ? page(status, cardPage({ sign: 'ended', title, text }), extraHeaders)
     : plain(status, `${title}. ${text}`, extraHeaders)

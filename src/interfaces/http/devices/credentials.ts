@@ -2,7 +2,9 @@
 // port of a host, so as in src/interfaces/http/sessions.ts, a request needs both a cookie and a pass: a token that the
 // page keeps in the site's storage. Safari deletes that storage after a week without a visit, so a second cookie, which
 // is sent only to `resumePath`, lets the page fetch the pass again.
+
 import { createHmac } from 'node:crypto'
+import { parseCookie } from 'cookie'
 import type { FastifyRequest } from 'fastify'
 import { sameText } from '../listen.ts'
 import { fileKeyOf } from '../sessions.ts'
@@ -46,10 +48,9 @@ export class Credentials {
     proof: Proof,
   ): { id: string; holds: (secret: Uint8Array) => boolean } | undefined {
     const kind = proof === 'resume' ? 'resume' : 'session'
-    const prefix = `${this.#names[kind]}=`
-    const cookie = (headers.cookie ?? '').split(/; */).find((pair) => pair.startsWith(prefix))
+    const cookie = parseCookie(headers.cookie ?? '')[this.#names[kind]] ?? ''
     // The cookie's value is `KEY_ID.TOKEN`.
-    const [, id, value = ''] = /^(PK\w{18})\.(.*)$/.exec(cookie?.slice(prefix.length) ?? '') ?? []
+    const [, id, value = ''] = /^(PK\w{18})\.(.*)$/.exec(cookie) ?? []
     if (id === undefined) return undefined
 
     const { key, pass: passInQuery } = (query ?? {}) as Record<string, unknown>

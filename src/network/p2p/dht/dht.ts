@@ -8,6 +8,7 @@
 import type { Libp2p, PeerInfo as Libp2pPeerInfo } from '@libp2p/interface'
 import type { QueryEvent } from '@libp2p/kad-dht'
 import { multiaddr } from '@multiformats/multiaddr'
+import merge from 'it-merge'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
@@ -18,7 +19,6 @@ import { logged } from '../../../base/failures.ts'
 import { ByteReader } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
-import { merged } from '../../../base/merged.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { sha256 } from '../../../core/block.ts'
 import { dhtKeys, isSha256Key } from '../../../core/dht-key.ts'
@@ -132,7 +132,7 @@ export class Libp2pDht implements Dht {
 
     try {
       const searches = this.#networks.map((network) => this.#providersIn(network, key, lookup))
-      for await (const { peer } of merged(searches)) {
+      for await (const { peer } of merge(...searches)) {
         if (peer === this.#network.self) return true
       }
 
@@ -209,7 +209,7 @@ export class Libp2pDht implements Dht {
         keys.map((key) => this.#providersIn(network, key, { ...options, signal: controller.signal })),
       )
 
-      for await (const info of merged(searches)) {
+      for await (const info of merge(...searches)) {
         if (seen.has(info.peer)) continue
 
         seen.add(info.peer)
@@ -234,7 +234,7 @@ export class Libp2pDht implements Dht {
       }
     }
 
-    return merged(this.#networks.map(namedIn))
+    return merge(...this.#networks.map(namedIn))
   }
 
   async putValue(key: Uint8Array, value: Uint8Array, options: Abortable = {}): Promise<number> {

@@ -1,5 +1,7 @@
 // The network steps of finding a topic's subscribers: announcing this peer as one, and dialing others. A subscriber is
 // a provider of the topic's key, as in go-libp2p, so Kubo and potluck find each other. Only the DHT and hubs are asked.
+
+import merge from 'it-merge'
 import type { CID } from 'multiformats/cid'
 import { linkedController, withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
@@ -7,7 +9,6 @@ import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
-import { merged } from '../../../base/merged.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { Dht, Network } from '../../../core/ports.ts'
@@ -128,14 +129,11 @@ export class TopicRecords {
     return { reached, relayed, isPartial }
   }
 
-  #lookUp(topic: string, skips: (peer: PeerId) => boolean, signal: AbortSignal): AsyncGenerator<PeerInfo> {
+  #lookUp(topic: string, skips: (peer: PeerId) => boolean, signal: AbortSignal): AsyncIterable<PeerInfo> {
     const { dht, hubs } = this.#deps
     const key = topicKey(topic)
 
-    async function* inDht(): AsyncGenerator<PeerInfo> {
-      yield* dht.findProviders(key, { signal, skips })
-    }
-    return merged([inDht(), hubs.providers(key, { signal })])
+    return merge(dht.findProviders(key, { signal, skips }), hubs.providers(key, { signal }))
   }
 
   #isResting(peer: PeerId, mayRedial: boolean): boolean {
