@@ -47,8 +47,23 @@ test('a bucket refuses such keys only if it has a directory', async () => {
   for (const key of [...ignoredPaths, ...longPaths]) await client(server, 'backup').put(key, bytes)
 })
 
+test('a link refuses them too, without naming its directory', async () => {
+  const { reading, routing, links, thumbnails, opening } = desk.peer
+  const listener = { host: '127.0.0.1', port: 0, network: 'private', token: 'token' }
+  await using gateway = await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, listener)
+  opening.servedAt(gateway.address)
+  const { url } = await links.create('photos/inbox', { upload: true })
+
+  for (const path of ['clip.mov', ...longPaths]) {
+    const response = await fetch(`${url}/${path}`, { method: 'PUT', body: bytes, headers: { connection: 'close' } })
+    assert.equal(response.status, 422, path)
+    assert.doesNotMatch(await response.text(), /inbox/)
+  }
+})
+
 test('rules in another encoding stop uploads and links, but not reading, until they are replaced', async () => {
-  const { folders, links } = desk.peer
+  const { folders, links, opening } = desk.peer
+  opening.servedAt('http://localhost')
   const putRules = (encoding: BufferEncoding) =>
     folders.put('scans', '.potluckignore', Readable.from([Buffer.from('B\u00fcro', encoding)]))
   desk.writeAll('scans', { a: 'a' })
@@ -64,18 +79,4 @@ test('rules in another encoding stop uploads and links, but not reading, until t
   await putRules('utf8')
   await assert.rejects(folders.put('scans', 'B\u00fcro', Readable.from([bytes])), refused)
   await folders.put('scans', 'b', Readable.from([bytes]))
-})
-
-test('a link refuses them too, without naming its directory', async () => {
-  const { reading, routing, links, thumbnails, opening } = desk.peer
-  const listener = { host: '127.0.0.1', port: 0, network: 'private', token: 'token' }
-  await using gateway = await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, listener)
-  opening.servedAt(gateway.address)
-  const { url } = await links.create('photos/inbox', { upload: true })
-
-  for (const path of ['clip.mov', ...longPaths]) {
-    const response = await fetch(`${url}/${path}`, { method: 'PUT', body: bytes, headers: { connection: 'close' } })
-    assert.equal(response.status, 422, path)
-    assert.doesNotMatch(await response.text(), /inbox/)
-  }
 })
