@@ -6,7 +6,9 @@ import { operation, positional } from './operation.ts'
 import { count, flag, list, object, optional, retentionTime, type TypeOf, text, word } from './schema.ts'
 
 const local = optional(
-  flag('only this machine keeps the snapshot, because a member needs an upgrade or the folder has too many snapshots'),
+  flag(
+    'only this machine keeps the snapshot, because it cannot write to the folder or the folder has too many snapshots',
+  ),
 )
 
 const snapshot = object({

@@ -11,12 +11,14 @@
 // - A *reference* (`add --reference`) stands in for the stored block, and counts as present for pins.
 // - A *location* only notes where the bytes can be read. It never counts as a copy.
 // - A *clone* is the store's own copy-on-write copy of the file, which the user's edits do not affect.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Block, LentMemory } from './block.ts'
 import type { Member, View } from './member.ts'
 import type { PeerId, PeerInfo, Provider } from './peer.ts'
 import type { Progress, Reporting } from './progress.ts'
+import type { ReportsOutdated } from './release.ts'
 
 // --- Blocks and their store.
 
@@ -326,6 +328,11 @@ export interface Network {
    * PROTOCOL_UNSUPPORTED or DIAL_FAILED.
    */
   open(peer: PeerId | PeerInfo, protocols: string[], options?: Abortable): Promise<Channel>
+  /**
+   * The release of potluck that a connected peer has reported; empty for another program. Undefined until identify has
+   * answered. A simulated network lacks this, since all its peers run one release.
+   */
+  releaseOf?(peer: PeerId): string | undefined
   /** Counts the streams of a protocol that this peer has opened to `peer` and that are not yet closed on both sides. */
   openStreams?(peer: PeerId, protocol: string): number
   /** The remote end of the system's socket to a peer, if the best connection is plain TCP. */
@@ -407,7 +414,7 @@ export interface Admission {
 }
 
 /** The members of this peer's cluster: the members component, as records and pins see it. */
-export interface Membership {
+export interface Membership extends ReportsOutdated {
   readonly self: PeerId
   /** Everyone known and not forgotten, this peer included, sorted by PeerId. Peers that left are listed as such. */
   members(): readonly Member[]
@@ -420,7 +427,7 @@ export interface Membership {
   claims(): Uint8Array[]
   /** Merges claims of any origin; forged ones are dropped. True if one was new. */
   learn(claims: Uint8Array[]): boolean
-  /** Calls back when the view or a liveness has changed. */
+  /** Calls back when the view, a liveness or `outdated` has changed. */
   onChange(listen: (change: { view: boolean }) => void): () => void
 }
 

@@ -128,11 +128,9 @@ export interface FolderState extends MovedDirectories {
    * them. Returns the new tag of each path, in order; undefined for a path that has no entry.
    */
   edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]>
-  /** Makes the state able to store dates before 1970; false while a member's version of potluck would drop them. */
-  admitEarlyDates?(options: Abortable): Promise<boolean>
-  /** True if upgrading the state's storage format, as `admitEarlyDates` does, is known to succeed. */
-  mayUpgrade?(): boolean
-  /** Makes the state able to store these paths. Returns those that it cannot store now, with the reasons. */
+  /** Makes the state able to store dates before 1970. */
+  admitEarlyDates?(options: Abortable): Promise<void>
+  /** Makes the state able to store these paths. Returns those that it cannot store, with the reasons. */
   admitPaths?(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>>
   /** Reads content from the store or from other machines. Throws what fetching throws. */
   readonly reader: BlockReader

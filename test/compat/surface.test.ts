@@ -12,6 +12,8 @@ import { readSurface, recordOf } from './surface.ts'
 const intended: RegExp[] = [
   /^POST \/api\/v1\/add-stream:/,
   /(send\/to result|sendTo\(\)|send-to\.ts#1|Uploaded): lost \.flat=/,
+  // They appeared only beside a member of 0.1.0.
+  /: lost \S*(\.olderMembers|\.keepLimit|MEMBERS_OUTDATED)\b/,
   // Members of the library's peer that the manual never had.
   /\.(goOnline|shutDown|machineNames|spaceSamples)\b/,
   /(createPeer\(\)|type Peer|\(…\)1|\(…\): lost 1)(: lost )?\.routing\b/,

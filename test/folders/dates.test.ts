@@ -13,7 +13,6 @@ import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
 import { userFiles } from '../../src/folders/disk/fs/user-files.ts'
 import { fileTimeOf, fileTimes } from '../../src/folders/map/dates.ts'
 import { rowBytes } from '../../src/folders/map/encoding.ts'
-import { standalonePolicy } from '../../src/folders/state/policy.ts'
 import { SharedState } from '../../src/folders/state/state.ts'
 import { attributesOf, encodeAttributes, mtimeOf } from '../../src/interfaces/s3/attributes.ts'
 import { parseTime } from '../../src/interfaces/webdav/resources.ts'
@@ -49,21 +48,19 @@ test('a time that 0.2.0 has set beside the stored date wins, and a negative one 
   assert.throws(() => rowBytes.decode(encode(row)), { code: 'FOLDER_INVALID' })
 })
 
-for (const mayUpgrade of [true, false])
-  test(`an early date ${mayUpgrade ? 'upgrades a folder to form 2' : 'becomes 1970 beside release 0.1'}`, async () => {
-    const clock = new VirtualClock()
-    await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
-    const deps = { store, clock, log: silentLog }
-    const policy = { ...standalonePolicy, mayUpgrade: () => mayUpgrade }
-    const open = () => SharedState.open(deps, { id: 'id', writer: 'a~1', policy })
-    const state = await open()
-    await state.put([{ names: ['old'], item: fileOf('', early) }])
-    const again = await open()
-    const { item } = await again.nodes.shownAt(again.state.top, ['old'])
-    assert.deepEqual([again.state.form, item.mtimeMs], mayUpgrade ? [2, early] : [1, 0])
-  })
+test('an early date upgrades a folder to form 2', async () => {
+  const clock = new VirtualClock()
+  await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
+  const deps = { store, clock, log: silentLog }
+  const open = () => SharedState.open(deps, { id: 'id', writer: 'a~1' })
+  const state = await open()
+  await state.put([{ names: ['old'], item: fileOf('', early) }])
+  const again = await open()
+  const { item } = await again.nodes.shownAt(again.state.top, ['old'])
+  assert.deepEqual([again.state.form, item.mtimeMs], [2, early])
+})
 
-test('a disk sends and receives early dates, and reports those that the folder cannot store', async (context) => {
+test('a disk sends and receives early dates, and reports those that it cannot store', async (context) => {
   const world = await started(context)
   const dates = () => edited.mock.calls.flatMap((call) => call.arguments[0].map(({ now }) => now.mtimeMs))
   const rest = async () => {
@@ -71,17 +68,15 @@ test('a disk sends and receives early dates, and reports those that the folder c
     await world.reopen({})
     await world.rest()
   }
-  world.state.admitEarlyDates = async () => false
   const edited = context.mock.method(world.state, 'edit')
   world.save('here', 'here')
   world.files.setAttributes(`${root}/here`, { mtimeMs: early })
   await rest()
-  assert.deepEqual([dates(), world.disk.status().warnings], [[0], [{ path: 'here', losses: ['early date'] }]])
-  Object.assign(world.state, { admitEarlyDates: async () => true, mayUpgrade: () => true })
+  assert.deepEqual([dates(), world.disk.status().warnings ?? []], [[early], []])
   await world.saveElsewhere('there', 'there', { mtimeMs: early })
   await world.saveElsewhere('ancient', 'ancient', { mtimeMs: fileTimes.earliestMs })
   await rest()
-  assert.deepEqual(dates(), [0, early])
+  assert.deepEqual(dates(), [early])
   assert.equal(world.files.statAt(`${root}/there`).mtimeMs, early)
   assert.deepEqual(world.disk.status().warnings, [{ path: 'ancient', losses: ['date'] }])
 })

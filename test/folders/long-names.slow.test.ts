@@ -1,7 +1,6 @@
 // Names of more than 255 bytes, and paths that no folder can hold, between whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PinsError } from '../../src/content/pins/errors.ts'
 import { streamOf } from '../../src/lab/sim/peer/program.ts'
 import { client } from '../peer/buckets/buckets.ts'
 import { householdOf, minuteMs } from '../peer/idle/household.ts'
@@ -43,23 +42,6 @@ for (const isPrivate of [false, true])
     assert.deepEqual(a.tree(), b.tree())
     assert.deepEqual(Object.values(a.tree()).sort(), ['from a', 'from b', 'put'])
   })
-
-test('a long name has no copy until every member can read it, and other files keep synchronizing', async (context) => {
-  const { a, b, house, rest } = await twoMachines(context)
-  const refusal = async () => new PinsError('UPGRADE_NEEDED', 'needs a newer potluck')
-  const outdated = context.mock.method(a.online.components.pins.pool.upgrades, 'longNamesRefusal', refusal)
-  a.save(long, 'long')
-  a.save('short', 'short')
-  await assert.rejects(a.put('é'.repeat(128), 'put'), { code: 'UPGRADE_NEEDED' })
-  await rest()
-  assert.deepEqual(b.tree(), { short: 'short' })
-  assert.deepEqual((await a.status()).problems, [{ path: long, why: 'needs a newer potluck' }])
-  assert.equal(await a.risk(), 'loss')
-  await house.run(10 * minuteMs)
-  outdated.mock.restore()
-  await rest()
-  assert.deepEqual([b.tree(), (await a.status()).problems], [{ short: 'short', [long]: 'long' }, []])
-})
 
 test('an entry that no folder can hold is reported, and other files keep synchronizing', async (context) => {
   const { a, b, rest } = await twoMachines(context)

@@ -5,6 +5,7 @@
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Member } from '../../core/member.ts'
+import { pausesDeletion } from '../../core/release.ts'
 import { times } from '../../core/times.ts'
 import type { Context } from './context.ts'
 import { stagedRequestId } from './groups/record.ts'
@@ -33,8 +34,8 @@ export function mayBeRemoved({ membership, presence }: Deps, { ended }: Pin, now
 }
 
 /**
- * True if a majority of voters is online and another member's clock has been read (or no other member is online). Asks
- * up to `askedMax` members for their time if necessary.
+ * True if a majority of voters is online, no member is outdated, and another member's clock has been read (or no other
+ * member is online). Asks up to `askedMax` members for their time if necessary.
  */
 export async function mayEndRequests(
   deps: Deps & Pick<Context, 'peers' | 'time' | 'log'>,
@@ -53,5 +54,6 @@ export async function mayEndRequests(
 
   if (!time.hasReading) await abortable(Promise.all(others.slice(0, askedMax).map(readClockOf)), signal)
 
+  if (pausesDeletion(membership)) return false
   return presence.seesMajority && (time.hasReading || others.length === 0)
 }

@@ -289,7 +289,7 @@ const answer = rows('answer', 'kind', {
   digests: { ...head, digests: maybe(bytes('list of digests', partitionCount * digestBytes)) },
   noted: {
     ...head,
-    // The member's feature level (see upgrades.ts). Only in the answer to `used`; older versions omit it.
+    // Only in the answer to `used`, for members on 0.7.0 (level-record.ts).
     level: maybe(count('level')),
     /** The smaller of the unused capacity and the free disk space. */
     freeBytes: maybe(size),

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
 import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
+import { pausesDeletion } from '../../core/release.ts'
 import { requireRight } from '../../core/rights.ts'
 import { PinsError } from './errors.ts'
 import { isOfAnyName } from './name-tags.ts'
@@ -86,7 +87,7 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
 
   // Drop this machine's own copy, unless the content was pinned here again meanwhile.
   const hasEndedNow = trashMs === 0 && after.pinRequests.length === 0
-  const dropsOwnCopy = hasEndedNow && holdings.isOwn(key, ownPin)
+  const dropsOwnCopy = hasEndedNow && holdings.isOwn(key, ownPin) && !pausesDeletion(deps.membership)
   if (dropsOwnCopy) await holdings.removeOwn(key, { kind: 'ended' })
 
   // Queue a check of whether this machine's remaining copies are still needed.

@@ -185,7 +185,6 @@ export class Replica {
     if (!sameBytes(this.digests.of(partition), hash)) return false
 
     const records = [...rowsOf(this.#deps.table, kinds.owned, partition)]
-    // The promises that this peer has made for compare-and-set end with its ownership.
     const promiseRows = [...rowsOf(this.#deps.table, kinds.promise, partition)]
     const deletions = promiseRows.map(([row]) => ({ delete: row }))
 

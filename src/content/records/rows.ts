@@ -13,7 +13,7 @@ export const kinds = {
   past: 'v',
   /** The time of removal, for a record whose siblings are all tombstones. */
   removed: 't',
-  /** What was promised and accepted for compare-and-set. */
+  /** Left by the compare-and-set of 0.1.0. These rows are never read, and are deleted with their partition. */
   promise: 'a',
   /** This voter's consensus state for strict operations on the key. */
   register: 'r',

@@ -3,7 +3,6 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { Lanes } from '../../content/files/lanes.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import type { PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, BlockStore, DagOptions, Fetcher, FetchSession, Lease, Using } from '../../core/ports.ts'
@@ -76,28 +75,6 @@ export class ContentFetcher implements BlockReader {
 
     const copiesReferences = options.isKept !== false
     await this.#withSession(cids[0]!, (session) => session.fetchAll(cids, { ...options, copiesReferences }))
-  }
-
-  /** Like `fetchAll`, but tries every content before it throws the first error. */
-  async fetchAvailable(cids: readonly CID[], { signal }: Abortable = {}): Promise<void> {
-    try {
-      return await this.fetchAll(cids, { signal })
-    } catch {
-      signal?.throwIfAborted()
-    }
-
-    await using lanes = new Lanes(folderLimits.fetchesInFlight, { signal })
-    let failure: unknown
-    for (const cid of cids) {
-      await lanes.start(async () => {
-        await this.fetchDag(cid, { signal: lanes.signal }).catch((error: unknown) => {
-          lanes.signal.throwIfAborted()
-          failure ??= error
-        })
-      })
-    }
-    await lanes.idle()
-    if (failure) throw failure
   }
 
   async #withSession<T>(cid: CID, work: (session: FetchSession) => Promise<T>): Promise<T> {

@@ -19,6 +19,7 @@ import type { Definition } from './definitions.ts'
 import type { Folders } from './folders.ts'
 import type { ShareOptions } from './folders-deps.ts'
 import { ambiguousName, takenByNamesake } from './namesakes.ts'
+import type { LocalOptions } from './open-options.ts'
 import { type OpenFolderRequest, requireApart } from './open-options.ts'
 import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
 import { FolderRouter, isDefined } from './router.ts'
@@ -83,8 +84,8 @@ export class AllFolders implements AsyncDisposable {
 
   readonly convertedNames: FolderRecords['convertedNames'] = (options) => this.#records.convertedNames(options)
 
-  readonly configure: Folders['configure'] = (nameOrId, changes, options = {}) =>
-    this.#router.withRoute(nameOrId, options, ({ folders, name }) => folders.configure(name, changes, options))
+  readonly configure = (nameOrId: string, changes: LocalOptions, options: Abortable = {}): Promise<OpenFolder> =>
+    this.#router.withRoute(nameOrId, options, ({ folders, name }) => folders.configure(name, changes))
 
   readonly relocate: Folders['relocate'] = (nameOrId, ...rest) =>
     this.#router.withRoute(nameOrId, {}, ({ folders, name }) => folders.relocate(name, ...rest))

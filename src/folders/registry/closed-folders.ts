@@ -189,8 +189,8 @@ export class ClosedFolders extends WakeableWorker {
 }
 
 /**
- * The reason why the local state may be released: it is in fully replicated groups, or another machine has the folder
- * open and proves a copy. Otherwise undefined.
+ * The reason why the local state may be released: fully replicated groups have it, or have another machine's state that
+ * includes it. Otherwise undefined.
  */
 async function proofElsewhere(
   deps: FoldersDeps,
@@ -210,7 +210,8 @@ async function proofElsewhere(
   const provenByGroups: Reason = { kind: 'grouped', provers: proversOf(groupStates) }
 
   // `set.covered` is the last state whose blocks were all found in the groups.
-  if (areGroupsProven && set.covered?.equals(keptRoot)) return provenByGroups
+  if (!areGroupsProven) return undefined
+  if (set.covered?.equals(keptRoot)) return provenByGroups
 
   // Otherwise, look for an online machine whose state includes ours.
   const ownState = await readState(store, keptRoot, options)
@@ -218,25 +219,19 @@ async function proofElsewhere(
   const ids = definition?.ids ?? [id]
   const reads = await Promise.all(ids.map((id) => records.heads(id, options)))
 
-  for (const { peer, root, isWhole } of reads.flatMap(acceptPartial)) {
+  for (const { peer, root } of reads.flatMap(acceptPartial)) {
     const member = membership.member(peer)
     if (peer === membership.self || !member) continue
 
-    // Its state is complete if the machine says so (`isWhole`), or if the proven groups were made for that state.
-    const isInGroups = areGroupsProven && isSubject(groupStates, root)
-    const isComplete = isWhole || isInGroups
-    if (!isComplete || pins.awayMs(peer) > 0) continue
+    // Its state is complete if the proven groups were made for that state.
+    if (!isSubject(groupStates, root) || pins.awayMs(peer) > 0) continue
 
     await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
     const theirState = await readState(session, root, options).catch(
       logged(deps.log, 'confirm a copy before a deletion', options.signal),
     )
 
-    // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
-    // required as well.
-    if (!theirState || !includes(theirState, ownState)) continue
-    if (isInGroups) return provenByGroups
-    if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
+    if (theirState && includes(theirState, ownState)) return provenByGroups
   }
   return undefined
 }

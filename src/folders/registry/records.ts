@@ -68,11 +68,11 @@ export interface Head {
   bytes: number
   /** Also set for a directory that only sends, and so does not count what it lacks. */
   why: string | undefined
-  /** The machine stores all content of its state, including every version. */
+  /** Unused, and written as false. 0.7.0 requires the field. */
   isWhole: boolean
   /** Why the machine's disk may differ from its state. */
   trouble?: string | undefined
-  /** The machine applies changes of the folder's retention period. Absent if its potluck is too old for that. */
+  /** Always written as true. Without it, 0.7.0 warns that the machine ignores the retention period. */
   readsRetention?: boolean | undefined
   /**
    * How much of the folder the machine stores. Absent if its potluck predates groups, in which case it keeps

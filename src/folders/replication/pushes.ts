@@ -246,8 +246,7 @@ export class Pushes implements AsyncDisposable {
   #mayPush({ before, after, contentBytes }: Edited): boolean {
     if (!this.#isEnabled || this.#folder.isKnown !== true) return false
 
-    // `roots.whole` is set while members that predate groups rely on copies of whole states (legacy.ts).
-    if (this.#folder.state.roots.whole || mayHaveLocks(after.state)) return false
+    if (mayHaveLocks(after.state)) return false
 
     const changesFormat = before.state.form !== after.state.form
     if (contentBytes > folderLimits.pushBytesMax || changesFormat) return false

@@ -1,19 +1,19 @@
 // What the replication of a folder needs of the folder and of the peer.
 // Types only; they are structural, so that the folder can own its replication without an import cycle.
 
+import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { ReplicatedFolder } from '../../content/pins/folder-set.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Calls, Table } from '../../core/ports.ts'
+import type { Calls, Membership, Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import type { OpenFolderOptions } from '../registry/open-options.ts'
-import type { Head } from '../registry/records.ts'
+import type { FolderRecords, Head } from '../registry/records.ts'
 import type { Headroom } from '../space/headroom.ts'
-import type { SharedState } from '../state/state.ts'
+import type { SharedState, StateDeps } from '../state/state.ts'
 import type { FolderDisk } from '../types.ts'
 import type { Retention } from '../versions/retention.ts'
-import type { LegacyReplicationDeps } from './legacy.ts'
 
 export interface OwningFolder extends ReplicatedFolder {
   readonly state: SharedState
@@ -24,8 +24,14 @@ export interface OwningFolder extends ReplicatedFolder {
   readonly retention: Retention
 }
 
-export interface ReplicationDeps extends LegacyReplicationDeps {
-  pins: LegacyReplicationDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
+export interface ReplicationDeps {
+  store: StateDeps['store']
+  membership: Membership
+  records: FolderRecords
+  pins: Pick<Pins, 'unpin' | 'status' | 'awayMs' | 'pool' | 'history' | 'passed'>
+  /** The number of copies that is currently required. */
+  copies: () => number
+  clock: Clock
   /** The members' roles. By default, every member is an admin. */
   rights?: Rights | undefined
   /**

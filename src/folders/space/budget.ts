@@ -1,5 +1,7 @@
 // Keeps the earlier versions of a folder within the size that an admin has set. history-size.ts chooses which to purge.
+
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { pausesDeletion } from '../../core/release.ts'
 import { equalRights, may } from '../../core/rights.ts'
 import { folderLimits } from '../limits.ts'
 import { keyOfDot } from '../map/entries.ts'
@@ -57,6 +59,8 @@ export class HistoryBudget implements Worker {
     this.#dueMs = endMs + Math.max(folderLimits.echoMs, (endMs - startMs) / timeShare)
 
     if (idsToPurge.size > 0) {
+      if (pausesDeletion(membership)) return { next: 'later', delayMs: folderLimits.retryMs }
+
       // Wait while a mass deletion may be under way, since undoing it needs these versions.
       const mayRemove = await this.#folder.kept.watch.allowsRemoval(signal)
       if (!mayRemove) return { next: 'later', delayMs: folderLimits.retryMs }

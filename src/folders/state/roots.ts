@@ -39,7 +39,7 @@ interface StateChange extends Pick<RootsChange, 'writer' | 'isDeferred'> {
 interface RootNames {
   /** The current state. */
   state: string
-  /** The last state whose content was all here. Kept only for members whose potluck predates groups. */
+  /** The last state whose content was all here. Only earlier releases created this root. */
   whole: string
   /** Followed by a CID: content that this machine has written, until it is in groups. */
   writtenPrefix: string
@@ -88,12 +88,6 @@ export class StateRoots {
     return this.#pins.kept(this.#names.whole)
   }
 
-  /** True if all content of the current state is stored here. */
-  get isWhole(): boolean {
-    const { state } = this
-    return !this.#metadataOnly && (!state || this.whole?.equals(state) === true)
-  }
-
   /** The roots that keep this machine's own writes, by name. */
   written(): Map<string, CID> {
     return new Map(this.#pins.names(this.#names.writtenPrefix).map((name) => [name, this.#pins.kept(name)!]))
@@ -114,7 +108,7 @@ export class StateRoots {
   /** Makes `state` the folder's stored state. The option `writer` is the `BlockWriter` with the state's new blocks. */
   async keepState(state: CID, { stillApplying, written, isOwn, ...changeOptions }: StateChange): Promise<void> {
     // A machine that had all content still has it all after a change of its own.
-    const staysWhole = isOwn && this.isWhole
+    const staysWhole = isOwn && !this.#metadataOnly && this.whole?.equals(this.state) === true
     if (this.#metadataOnly) await this.adapt()
 
     const edits: RootEdit[] = []
@@ -127,10 +121,8 @@ export class StateRoots {
     await this.#pins.change({ edits, reason: superseded, ...changeOptions })
   }
 
-  /** Records the last state whose content was all here. With undefined, releases that root instead. */
-  async keepWhole(state: CID | undefined): Promise<void> {
-    if (state) await this.#pins.keep(this.#names.whole, state)
-    else if (this.whole) await this.#pins.release([this.#names.whole], superseded)
+  async releaseWhole(): Promise<void> {
+    if (this.whole) await this.#pins.release([this.#names.whole], superseded)
   }
 
   /**
@@ -155,7 +147,7 @@ export class StateRoots {
 
     if (state && this.#metadataOnly) {
       await this.#pins.keep(this.#names.writtenPrefix + state, state)
-      await this.keepWhole(undefined)
+      await this.releaseWhole()
     }
 
     for (const name of [this.#names.state, this.#names.stillApplying, this.#names.lastApplied]) {

@@ -17,6 +17,7 @@ import type { BlockReader, BlockWriter, DagOptions, Deferrable } from '../../cor
 import { FoldersError, nothingThen } from '../errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from '../ignore/protection.ts'
 import { folderLimits } from '../limits.ts'
+import { hasEarlyDate } from '../map/dates.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'
 import type { Author } from '../map/edits.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
@@ -149,10 +150,6 @@ export class SharedState implements FolderState {
     return this.roots.lastApplied?.toString()
   }
 
-  mayUpgrade(): boolean {
-    return this.policy.mayUpgrade()
-  }
-
   changes(options: ChangesOptions = {}): Changes {
     return this.#progress.changes({ cid: this.#cid, top: this.#state.top }, options)
   }
@@ -223,16 +220,16 @@ export class SharedState implements FolderState {
    * Applies changes that do not come from the local directory, and returns the new tags. The caller must hold a lease
    * on the new content.
    */
-  async put(requestedPuts: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
-    await this.#deps.requireContent?.(requestedPuts, options)
+  async put(puts: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
+    await this.#deps.requireContent?.(puts, options)
 
-    const paths = requestedPuts.map(({ names }) => names.join('/'))
+    const paths = puts.map(({ names }) => names.join('/'))
     const refused = await this.admitPaths(paths, options)
     for (const [at, path] of paths.entries()) {
-      if (requestedPuts[at]!.item && refused.has(path)) throw refused.get(path)
+      if (puts[at]!.item && refused.has(path)) throw refused.get(path)
     }
 
-    const puts = await this.#upgrades.withStorableDates(requestedPuts, options)
+    if (puts.some(({ item }) => hasEarlyDate(item))) await this.admitEarlyDates(options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
       const base = await this.#upgrades.upgradedIfLarge(deps, puts.length)
@@ -240,13 +237,13 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Returns the paths that cannot be stored, each with NAME_INVALID or UPGRADE_NEEDED. May upgrade the map. */
+  /** Returns the paths that cannot be stored, each with NAME_INVALID. May upgrade the map. */
   admitPaths(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>> {
     return this.#upgrades.admitPaths(paths, options)
   }
 
-  /** Tries to make the state able to store dates before 1970, and returns whether it can. */
-  admitEarlyDates(options: Abortable): Promise<boolean> {
+  /** Makes the state able to store dates before 1970. */
+  admitEarlyDates(options: Abortable): Promise<void> {
     return this.#upgrades.admitEarlyDates(options)
   }
 
@@ -305,9 +302,9 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Upgrades the state for a feature that potluck 0.2.0 would destroy. Throws UPGRADE_NEEDED, naming the members. */
-  requireForm3(feature: string, options: Abortable = {}): Promise<void> {
-    return this.#upgrades.requireForm3(feature, options)
+  /** Upgrades the state to the form that can hold snapshots and the features of buckets. */
+  requireForm3(options: Abortable = {}): Promise<void> {
+    return this.#upgrades.requireForm(3, options)
   }
 
   /** Makes a change that adds no content. */
@@ -448,11 +445,6 @@ export class SharedState implements FolderState {
   /** The disk space that the folder uses besides its files. Walks the whole folder. */
   cost(options: Abortable = {}): Promise<Cost> {
     return costOf({ nodes: this.nodes, store: this.#deps.store }, this.#state.top, options)
-  }
-
-  /** Fetches all available contents, then throws the first error, if any. */
-  fetchAvailable(cids: readonly CID[], options: Abortable = {}): Promise<void> {
-    return this.#content.fetchAvailable(cids, options)
   }
 
   /** Runs work between two changes. */

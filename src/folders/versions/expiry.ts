@@ -7,6 +7,7 @@
 // a very short period was set, which may have been a typing mistake.
 
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import { pausesDeletion } from '../../core/release.ts'
 import { may } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { folderLimits } from '../limits.ts'
@@ -58,6 +59,8 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { state } = this.#folder
+    if (pausesDeletion(this.#deps.membership)) return { next: 'later', delayMs: folderLimits.retryMs }
+
     // Reset a cutoff that lies in the future. Then adopt another machine's cutoff if it has become plausible.
     if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
     if (this.#rejectedCutoffMs > state.state.forgottenMs && this.accepts(this.#rejectedCutoffMs))

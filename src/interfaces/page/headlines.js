@@ -114,7 +114,10 @@ const problemWords = (machine, folder) => ({
   capacity: [`The space for copies on ${machine} is almost full`, 'Raise “Space for others”, or add a machine.'],
   paused: findingWords(folder).failing,
   'mass-change': [`Many files in ${folder} changed at once`, 'If that was a mistake, you can undo it in the folder.'],
-  upgrade: ['Some machines need an update', `They cannot open ${folder} until potluck is updated there.`],
+  upgrade: [
+    `potluck on ${machine} needs an update`,
+    'Until you update or stop it, no space is freed and some writes fail.',
+  ],
   kit: ['A recovery kit needs your attention'],
   mount: [`A mount on ${machine} needs your attention`],
   key: findingWords(folder).keyEnded,

@@ -18,6 +18,8 @@ import { plainPeerId, remotePeerOf } from './peer-id.ts'
 interface Identity {
   protocols: string[]
   addresses: Multiaddr[]
+  /** Empty for a program other than potluck. */
+  release: string
   /** A cache of `addressesOf`. Many workers list the connected peers, and parsing their addresses is slow. */
   dialable?: { remoteAddr: Multiaddr; addresses: string[] }
 }
@@ -25,6 +27,11 @@ interface Identity {
 export interface PeerEvent {
   peer: PeerId
   connected: boolean
+}
+
+/** Accepts only a version number, because messages show it. */
+function releaseIn(agent: string): string {
+  return /^potluck\/(\d{1,4}\.\d{1,4}\.\d{1,4})/.exec(agent)?.[1] ?? ''
 }
 
 export class IdentifiedPeers {
@@ -39,6 +46,10 @@ export class IdentifiedPeers {
 
   protocolsOf(peer: PeerId): string[] {
     return this.#identified.get(peer)?.protocols ?? []
+  }
+
+  releaseOf(peer: PeerId): string | undefined {
+    return this.#identified.get(peer)?.release
   }
 
   // Waits for identify to complete. A peer that does not admit us can only say so by hanging up after the handshake,
@@ -80,14 +91,17 @@ export class IdentifiedPeers {
     return [...addresses]
   }
 
-  onIdentify({ peerId: id, protocols, listenAddrs, signedPeerRecord }: IdentifyResult): void {
+  onIdentify({ peerId: id, protocols, listenAddrs, signedPeerRecord, agentVersion }: IdentifyResult): void {
     // Identify may end after the connection did.
     if (this.#deps.node.getConnections(id).length === 0) return
 
     const peer = plainPeerId(id)
-    const wasIdentified = this.#identified.has(peer)
-    this.#identified.set(peer, { protocols, addresses: signedPeerRecord?.addresses ?? listenAddrs })
-    if (!wasIdentified) this.listeners.emit({ peer, connected: true })
+    const before = this.#identified.get(peer)
+    // An update that the peer pushes may leave out its agent.
+    const release = agentVersion === undefined ? (before?.release ?? '') : releaseIn(agentVersion)
+
+    this.#identified.set(peer, { protocols, addresses: signedPeerRecord?.addresses ?? listenAddrs, release })
+    if (!before) this.listeners.emit({ peer, connected: true })
   }
 
   // Aborts the connection if identify does not complete in time. libp2p tries only once. After a failure the peer is
@@ -102,8 +116,11 @@ export class IdentifiedPeers {
 
   onUpdate({ id, protocols, addresses }: Peer): void {
     const peer = plainPeerId(id)
-    if (!this.#identified.has(peer)) return
-    this.#identified.set(peer, { protocols, addresses: addresses.map(({ multiaddr }) => multiaddr) })
+    const before = this.#identified.get(peer)
+    if (!before) return
+
+    const { release } = before
+    this.#identified.set(peer, { protocols, addresses: addresses.map(({ multiaddr }) => multiaddr), release })
   }
 
   onDisconnect(peer: PeerId): void {

@@ -110,6 +110,10 @@ export class Libp2pNetwork implements Network {
     }))
   }
 
+  releaseOf(peer: PeerId): string | undefined {
+    return this.#identified.releaseOf(peer)
+  }
+
   /** Whether a connected peer said that it speaks this protocol. */
   speaks(peer: PeerId, protocol: string): boolean {
     return this.#identified.protocolsOf(peer).includes(protocol)

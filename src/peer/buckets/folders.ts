@@ -136,7 +136,7 @@ export class ServedFolders {
   }
 
   /**
-   * Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED, and ROLE_REFUSED if the key or this machine lacks the right
+   * Throws FOLDER_UNKNOWN, FOLDER_PAUSED, and ROLE_REFUSED if the key or this machine lacks the right
    * for `use`.
    */
   async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {

@@ -59,7 +59,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
 
   // `pins` is set only if enough other members are online to take the content while it is read.
   const mayStream = given.offload && !given.reference
-  const pins = mayStream ? await streamingPins(pinning, options) : undefined
+  const pins = mayStream ? streamingPins(pinning, options) : undefined
   const { cid, added, pinned } = pins
     ? await streamToMembers(deps, pins, source, options)
     : await storeHere(deps, source, options, { isPinned })

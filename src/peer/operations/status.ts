@@ -139,13 +139,15 @@ function changeoverNotices({ components, machines }: Online, awaited: readonly P
 }
 
 function olderMemberNotices({ components, machines }: Online): Trouble[] {
-  const older = components.pins.pool.upgrades.knownWithoutAccessRules()
+  const { members } = components
+  const current = members.members().filter(({ state }) => state !== 'left')
+  const older = current.map(({ peer }) => peer).filter((peer) => members.releaseOf(peer) === '0.7.0')
   if (older.length === 0) return []
 
   const names = older.map((peer) => machines.names.get(peer) ?? peer).join(', ')
   return [
     {
-      what: `potluck on ${names} is 0.7.0 or older, and does not enforce the rules of 0.8.0 for invites, keys, links, and ignored or hidden files`,
+      what: `potluck on ${names} is 0.7.0 and does not enforce the rules of 0.8.0 for invites, keys, links, and ignored or hidden files`,
       mend: 'upgrade it there',
     },
   ]

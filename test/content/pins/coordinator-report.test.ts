@@ -61,7 +61,6 @@ function reported(scene: Scene) {
       driven.answers.get(peer)?.state === 'held' && !unproven.includes(peer),
     possibleFor: () => possible,
     largestRoom,
-    spreadAdvice: 'upgrade',
   }
   const presence = {
     seesPeer: (peer: PeerId) => !away.has(peer),
@@ -218,7 +217,7 @@ test('a lack of space on one or all members is reported with a remedy', () => {
   assert.match(why(scene)!, /^1 member has no room for it; .*capacity is reached or a disk is full or missing/)
   assert.match(
     why({ ...scene, largestRoom: 50 })!,
-    /^the content needs 100 B, and no member offers more than 50 B; upgrade/,
+    /^the content needs 100 B, and no member offers more than 50 B; raise 'capacity'/,
   )
   for (const one of [scene, { ...scene, largestRoom: 50 }]) assert.equal(counted(one), 'room 1')
 })

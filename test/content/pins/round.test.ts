@@ -201,7 +201,6 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
     clock,
     time: { hasReading: true, nowMs: () => 0 },
     passed: { expiredBeforeMs: (periodMs) => -periodMs },
-    upgrades: { outdatedCount: 0, isOutdated: () => false },
     log: silentLog,
     copyLog,
   }

@@ -54,7 +54,7 @@ describe('storage machines', () => {
     }
     assert.ok(logged.length > 0)
     assert.deepEqual(
-      logged.filter((line) => /releases of members/.test(line)),
+      logged.filter((line) => /level of this member/.test(line)),
       [],
     )
     assert.ok(leaksIn(anna.at('home'), secrets).length > 10)

@@ -2,7 +2,6 @@
 // member to which they are forwarded.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Upgrades } from '../../../src/content/pins/upgrades.ts'
 import { Gossip } from '../../../src/content/records/gossip.ts'
 import { Committer } from '../../../src/folders/commits/committer.ts'
 import { commitLimits } from '../../../src/folders/commits/limits.ts'
@@ -159,18 +158,14 @@ for (const [failure, cause] of Object.entries(failures))
     assert.equal((await machines.versionsOf('key')).length, 3)
   })
 
-test('a member that fails before it has reported its version stops no bucket', async (t) => {
+test('a member that fails just after it has joined stops no bucket', async () => {
   using machines = await open()
   const { buckets, call, run, cluster } = machines
-  const { upgrades } = machines[0].online.components.pins.pool
-  const { mock } = t.mock.method(Upgrades.prototype, 'step', async () => ({ next: 'later', delayMs: 1_000 }))
 
   const { sim } = await machines.join()
-  await run(5_000, () => upgrades.pending().length > 0)
+  await run(5_000, () => machines[0].online.components.members.member(sim.peer) !== undefined)
   cluster.crash(sim, { power: true })
-  mock.restore()
   await run(30_000)
-  assert.deepEqual(upgrades.pending(), [sim.peer])
 
   for (const [at, bucket] of buckets.entries()) await call(bucket.put('key', `${at}`))
   assert.equal(await call(textOf(machines[0].peer.cat('data/key'))), '3')

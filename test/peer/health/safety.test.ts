@@ -1,11 +1,7 @@
 // The one-sentence safety verdict that `status` shows first.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Block, codecs } from '../../../src/core/block.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
-import { times } from '../../../src/core/times.ts'
-import { legacyStatus } from '../../../src/folders/replication/legacy-status.ts'
-import { copiesOfFolder, type FolderCopies } from '../../../src/peer/health/findings/folder-copies.ts'
+import type { FolderCopies } from '../../../src/peer/health/findings/folder-copies.ts'
 import { safetyOf } from '../../../src/peer/health/findings/verdict.ts'
 import type { SafetyFacts } from '../../../src/peer/health/safety.ts'
 
@@ -90,79 +86,6 @@ test('a missing key is the verdict whatever else is pending, and names every fol
       said({ ...facts, protections }),
       /^ILL everything in docs, photos and 1 other private folder would be lost with this machine/,
     )
-})
-
-const cidOf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid
-const [now, before] = [cidOf('now'), cidOf('before')]
-const nightMs = 10 * 3_600_000
-
-/** A machine that has the folder open: what it has, and for how long it has been away. */
-interface Other {
-  root?: typeof now
-  isWhole?: boolean
-  awayMs?: number
-}
-
-/** `away`: members that keep it and sleep; `keepers`: that are here. */
-interface Kept {
-  holders: string[]
-  state: string
-  away?: string[]
-}
-
-/** In a cluster with a member of release e252ece, where heads and the pin of the state are the evidence. */
-async function copiesWith(others: Other[], kept?: Kept, keepers: string[] = [], isWhole = true) {
-  const heads = others.map(({ root = now, isWhole = true }, index) => ({ peer: `${index}` as PeerId, root, isWhole }))
-  const folder = { state: { cid: now, roots: { isWhole } }, others: heads }
-  const places = kept?.away?.map((peerId) => ({ peerId, state: 'away' })) ?? []
-  const awayMs = (peer: PeerId) => others[Number(peer)]?.awayMs ?? 0
-  const pins = { status: async () => kept && { ...kept, held: kept.holders.length, places }, awayMs }
-  const member = (liveness: string) => (peer: string) => ({ peer, state: 'joined', capacity: 1, liveness })
-  const members = [...['self', ...keepers].map(member('alive')), ...['x', 'y'].map(member('dead'))]
-  const deps = { pins, membership: { self: 'self', members: () => members }, copies: () => 3 }
-  const isExpected = heads.some(({ peer }) => awayMs(peer) > 0 && awayMs(peer) < times.folderAwayMs)
-  const { copies, is } = copiesOfFolder('photos', await legacyStatus(folder as never, deps as never, {}), {
-    isExpected,
-  })
-  return `${copies} ${is}`
-}
-
-test('the copy on a sleeping laptop counts until the laptop may be lost', async () => {
-  assert.equal(await copiesWith([{}, {}]), '3 safe')
-  assert.equal(await copiesWith([{ awayMs: nightMs }]), '2 safe')
-  assert.equal(await copiesWith([{ awayMs: nightMs, root: before }]), '1 awaited')
-  assert.equal(
-    await copiesWith([{ awayMs: nightMs, root: before }], { holders: ['keeper'], state: 'waiting' }),
-    '2 safe',
-  )
-  assert.equal(await copiesWith([{ awayMs: times.folderAwayMs }], { holders: [], state: 'waiting' }), '1 alone')
-})
-
-test('the copies on sleeping holders of a folder still count', async () => {
-  assert.equal(await copiesWith([], { holders: [], state: 'waiting', away: ['1', '2'] }), '3 safe')
-})
-
-test('new content is reported as copying while a member that can keep it is online', async () => {
-  const ben = { awayMs: nightMs, root: before }
-  assert.equal(await copiesWith([ben], undefined, ['cleo']), '1 copying')
-  assert.equal(await copiesWith([ben], undefined, ['0']), '1 awaited')
-})
-
-test('a machine that kept a copy before it opened the folder counts once', async () => {
-  assert.equal(await copiesWith([{}], { holders: ['0', 'keeper'], state: 'held' }), '3 safe')
-  assert.equal(await copiesWith([{ awayMs: times.folderAwayMs }], { holders: ['self'], state: 'waiting' }), '1 alone')
-})
-
-test('content that another machine is fetching is reported as copying', async () => {
-  assert.equal(await copiesWith([{ root: before }]), '1 copying')
-  assert.equal(await copiesWith([{ isWhole: false }]), '1 copying')
-  assert.equal(await copiesWith([{}], { holders: [], state: 'copying' }), '2 copying')
-  assert.equal(await copiesWith([]), '1 copying', 'it was shared a moment ago')
-})
-
-test('this machine does not count as a copy while it lacks blocks', async () => {
-  assert.equal(await copiesWith([{}, {}]), '3 safe')
-  assert.equal(await copiesWith([{}, {}], undefined, [], false), '2 copying')
 })
 
 test('unshared files are reported, however many copies the rest of the folder has', () => {

@@ -41,8 +41,6 @@ export class FakePins implements Pins {
 
   updateSettings(): void {}
 
-  readonly pool = { upgrades: { pending: () => [], check: async () => ['a member of an earlier release'] } }
-
   async losses() {}
 
   async space(peer: PeerId) {

@@ -51,12 +51,6 @@ export function walkDagWithRepeats(
   return walk(reader, [{ cid: root, depth: 0 }], rules, options)
 }
 
-/** A DAG that was measured before. */
-export interface MeasuredDag {
-  root: CID
-  dagBytes: number
-}
-
 export type SizingReader = BlockReader & Partial<Pick<BlockStore, 'sizeOf'>>
 
 /** Counts a DAG's blocks and bytes, without reading leaves whose sizes the reader knows. Throws as `walkDag` does. */

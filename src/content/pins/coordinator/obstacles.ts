@@ -118,13 +118,10 @@ function noRoomText({ pinRequests }: Pin, fullCount: number): string {
   return `${fullCount} ${subject} no room for it${exclusion}; ${contentAdvice.findRoomForPin}`
 }
 
-export function tooLarge(
-  { sizeBytes }: Pin,
-  { largestRoom, spreadAdvice }: Coordinator,
-): { cause: Cause; why: string } {
+function tooLarge({ sizeBytes }: Pin, { largestRoom }: Coordinator): { cause: Cause; why: string } {
   return {
     cause: 'room',
-    why: `the content needs ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
+    why: `the content needs ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(largestRoom)}; raise 'capacity' on some machines`,
   }
 }
 

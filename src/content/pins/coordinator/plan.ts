@@ -40,11 +40,9 @@ export interface Situation {
   /** Only for a folder: true for a member whose presence is `always`. */
   staysOn?: ((peer: PeerId) => boolean) | undefined
   standing: (peer: PeerId) => Standing
-  /** True while the coordinator sees more than half of the voters. */
+  /** True while the coordinator sees more than half of the voters, and no outdated member. */
   sees: boolean
-  /**
-   * Applies if `sees` is false: the absent voters are past their grace period, so copies may be added but not removed.
-   */
+  /** Applies if `sees` is false: copies may be added, but not removed. */
   mayAdd?: boolean
 }
 

@@ -15,16 +15,15 @@ import { acceptPartial, type Concluded, Inconclusive, pagesBelow } from '../../.
 import type { RingMember } from '../../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { BlockReader, Lease } from '../../../core/ports.ts'
+import { pausesDeletion } from '../../../core/release.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
 import { askCoordinators } from '../coordinator/reports.ts'
 import { PinsError } from '../errors.ts'
 import type { Probed } from '../folder-set.ts'
-import { pinLimits } from '../limits.ts'
 import type { HeldRevision } from '../messages.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf, prefixOfSet } from '../pin.ts'
 import type { PinRecord, PinsSettings, Sealing } from '../ports.ts'
-import { askForProof, randomSamples } from '../proof.ts'
 import { isJustified, type Justification } from '../safety/deletion.ts'
 import type { GroupState } from '../verdict.ts'
 import { groupLimits, groupTimes } from './limits.ts'
@@ -170,7 +169,8 @@ export class Groups {
    * copy counts only if its member answers and reports no damage; each member is asked once.
    */
   async withConfirmedCopies<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
-    const { presence, clock } = this.#deps
+    const { presence, membership, clock } = this.#deps
+    if (pausesDeletion(membership)) return []
 
     // Only the cases that would be justified if every online member answered are worth asking about.
     const onlineProvers = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
@@ -205,15 +205,6 @@ export class Groups {
 
     const justified = await this.withConfirmedCopies(cases, options)
     return justified.length === cases.length
-  }
-
-  /** True if a member passes an audit of random blocks below a root now. For content that no group lists. */
-  async proves(peer: PeerId, root: CID, { signal }: Abortable): Promise<boolean> {
-    // Each draw follows random links down from the root. Its first sample is the block at which it has ended.
-    const draws = Array.from({ length: pinLimits.audited }, () => randomSamples(this.#deps, root, [peer], signal))
-    const blocks = (await Promise.all(draws)).map((samples) => samples[0]!)
-
-    return (await askForProof(this.#deps, peer, blocks, signal)) === 'proven'
   }
 
   /** Asks this peer, then the members in `first`, then all other online members, until each block is found. */

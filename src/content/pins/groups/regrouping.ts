@@ -52,7 +52,7 @@ export class Regrouping {
       return
     }
 
-    const needsGroups = isWanted(pin) && (await this.#sets.isGrouped(pin, { signal }))
+    const needsGroups = isWanted(pin) && this.#sets.isGrouped(pin)
     if (!needsGroups) return
 
     // Wait until the record lists its proven holders, because only their copies count during the conversion.

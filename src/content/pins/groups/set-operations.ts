@@ -19,6 +19,6 @@ export interface SetOperations {
   states(set: GroupSet, options: Abortable): Promise<GroupState[]>
   align(pin: Pin, set: GroupSet, options: Abortable): Promise<void>
   build(root: CID, options: BuildOptions): Promise<SetBuilder>
-  isGrouped(content: { sizeBytes: number }, options: Abortable): Promise<boolean>
+  isGrouped(content: { sizeBytes: number }): boolean
   sweepSoon(): void
 }

@@ -4,6 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from '../../../core/peer.ts'
+import { pausesDeletion } from '../../../core/release.ts'
 import type { OpaqueState, ReplicatedFolder } from '../folder-set.ts'
 import { type FolderDeps, LockAnnouncer } from '../locks/announcer.ts'
 import { type GroupPin, isTrash, setOfKey } from '../pin.ts'
@@ -98,6 +99,9 @@ export class UpkeepScheduler {
     // The remaining tasks need all blocks of the state to be in groups, and all known manifests to have been read.
     const isGrouped = cid && this.#set.covered?.equals(cid)
     if (!isGrouped || !this.#set.isCurrent) return groupTimes.maintainMs
+
+    // They all give up blocks or locks.
+    if (pausesDeletion(this.#deps.membership)) return groupTimes.maintainMs
 
     if (isKeeper && nowMs >= this.#legacyPins.dueMs) await this.#legacyPins.endIfReplaced(signal)
 

@@ -14,6 +14,7 @@ import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
+import { pausesDeletion } from '../../../core/release.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { counted, formatSize } from '../../../core/units.ts'
 import { DiskWatch } from '../disk-watch.ts'
@@ -411,8 +412,8 @@ export class Holder extends WakeableWorker {
    * custody is active; otherwise a member could destroy content by removing its pin and then filling its holders.
    */
   async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
-    const { room, custody, holdings } = this.#deps
-    if (needBytes > room.capacity || custody.isActive) return false
+    const { room, custody, holdings, membership } = this.#deps
+    if (needBytes > room.capacity || custody.isActive || pausesDeletion(membership)) return false
 
     const trash = await oldestTrash(this.#deps, needBytes, { signal })
 

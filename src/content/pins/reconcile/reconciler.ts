@@ -10,6 +10,7 @@
 
 import type { Abortable } from '../../../base/abort.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { pausesDeletion } from '../../../core/release.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
@@ -172,8 +173,10 @@ export class Reconciler extends WakeableWorker {
   }
 
   /** Each copy is released only if it has not been requested again since it was checked. */
-  async #release({ key, askedAtMs }: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
-    const { holdings, holder } = this.#deps
+  async #release(check: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
+    const { holdings, holder, membership } = this.#deps
+    const { key, askedAtMs } = check
+    if (pausesDeletion(membership)) return this.#queue.retry(check)
 
     if (release.own && holdings.isOwn(key, own)) {
       await holdings.removeOwn(key, reason)

@@ -4,6 +4,7 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Inconclusive } from '../../../core/inconclusive.ts'
+import { pausesDeletion } from '../../../core/release.ts'
 import type { Reason } from '../../../core/roots.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
@@ -50,6 +51,8 @@ export async function reasonToDrop(
   key: string,
   options: Abortable,
 ): Promise<Reason | undefined> {
+  if (pausesDeletion(deps.membership)) return undefined
+
   const reports = await askCoordinators(deps, [key], options)
   const record = await deps.records.get(key, { ...options, ownersOnly: true })
   if (record instanceof Inconclusive) return undefined

@@ -3,6 +3,8 @@
 // Time counts while the peer runs, as its monotonic clock measures it. If the wall clock is further ahead, as after a
 // stop or a sleep, that *gap* counts only once the clocks of other members (*witnesses*) confirm it. reckoning.ts has
 // the arithmetic. This class stores the count (a `Reckoning`) and reads the witnesses' clocks.
+//
+// Time that passes beside an outdated member is like an unconfirmed gap, until that member is upgraded or stopped.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../../base/abort.ts'
@@ -10,6 +12,7 @@ import { logged } from '../../../base/failures.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
 import { surveyRestMs } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import { pausesDeletion } from '../../../core/release.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import type { PinClient } from '../peers.ts'
@@ -43,6 +46,8 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   /** The monotonic time up to which `#reckoning` has counted. */
   #advancedAtMs: number
   #comparedAtMs = Number.NEGATIVE_INFINITY
+  /** While a member is outdated, the count when it connected. */
+  #paused: Reckoning | undefined
 
   constructor(deps: Deps) {
     super()
@@ -54,7 +59,7 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   }
 
   get elapsedMs(): number {
-    return this.#countUpToNow().elapsedMs
+    return this.#countForExpiry().elapsedMs
   }
 
   /** Includes a gap that the witnesses have yet to confirm. */
@@ -65,13 +70,14 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
 
   expiredBeforeMs(periodMs: number): number {
     const { time, clock } = this.#deps
-    const reckoning = this.#countUpToNow()
+    const reckoning = this.#countForExpiry()
     // Use the earlier of the two times, so that nothing expires because only one of them is ahead.
     const earlierNowMs = Math.min(time.nowMs(), clock.nowMs())
     return expiredBeforeMs(reckoning, periodMs, earlierNowMs)
   }
 
   onMembersChanged(): void {
+    this.#notePause()
     if (this.#isComparisonDue(this.#witnesses())) this.wake()
   }
 
@@ -124,6 +130,16 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     const reckoning = this.#countUpToNow()
     await this.#deps.table.write([{ put: row, value: encode(reckoning) }])
     this.#stored = reckoning
+  }
+
+  #countForExpiry(): Reckoning {
+    this.#notePause()
+    return this.#paused ?? this.#countUpToNow()
+  }
+
+  #notePause(): void {
+    if (pausesDeletion(this.#deps.membership)) this.#paused ??= this.#countUpToNow()
+    else this.#paused = undefined
   }
 
   /** Adds the running time since the last call to `#reckoning`, and returns it. */

@@ -49,7 +49,7 @@ export const layout = row('layout', {
   voters: sortedVoters,
   /** During a transition, the voters that the registers are moving from. */
   previous: nullable(sortedVoters),
-  /** Members whose version of potluck does not support layouts. */
+  /** Unused, and written empty. It stays because the fields are stored by position. */
   older: peerList,
   policies: list('list of policies', policyShape, strictLimits.policiesMax),
 })

@@ -1,5 +1,5 @@
-// Handles files that are dated before 1970. A folder admits such dates only if every member's version of potluck can
-// store them. Until then the files are shared with the time 0, and a later scan shares their real dates.
+// Handles files that are dated before 1970. Earlier releases could share such a file with the time 0, and a
+// scan then shares its real date.
 import type { Abortable } from '../../../base/abort.ts'
 import type { Read, ReadingDeps } from './reading.ts'
 
@@ -8,11 +8,10 @@ const placeholderMs = 0
 export async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options: Abortable): Promise<Read[]> {
   if (mode === 'receive' || !all.some(isEarly)) return all
 
-  const isAdmitted = (await state.admitEarlyDates?.(options)) ?? true
+  await state.admitEarlyDates?.(options)
   return all.map((read) => {
-    const { inspected, item, unsent } = read
+    const { inspected, item } = read
     if (item?.type !== 'file' || !isEarly(read)) return read
-    if (!isAdmitted) return { ...read, item: { ...item, mtimeMs: placeholderMs }, unsent: ['early date', ...unsent] }
 
     const mtimeMs = item.mtimeMs === placeholderMs ? inspected.diskStat!.mtimeMs : item.mtimeMs
     return { ...read, item: { ...item, mtimeMs } }

@@ -38,7 +38,7 @@ export async function fillLocked(peer: LocalPeer, count: number): Promise<void> 
     await using writer = store.writer(lease)
 
     // Versioning needs the third format version of the folder's map.
-    await state.requireForm3('versioning')
+    await state.requireForm3()
     await applyPuts(settingsPuts({ versioning: 'Enabled', hasLock: true, defaultRetention }))
 
     const emptyState = state.state

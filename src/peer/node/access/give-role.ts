@@ -15,7 +15,7 @@ import { admittedNamed, requireMember } from '../membership.ts'
 import type { Online } from '../online.ts'
 import { requireMayBecome } from './role-checks.ts'
 
-/** Throws REF_NOT_FOUND, REQUEST_INVALID, ROLE_REFUSED, UPGRADE_NEEDED. */
+/** Throws REF_NOT_FOUND, REQUEST_INVALID, ROLE_REFUSED. */
 export async function giveRole(
   { components, machines, access, folders, log }: Online,
   asked: { machine: string; role: string; copies: number },

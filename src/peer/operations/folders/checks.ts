@@ -120,7 +120,7 @@ function shownHeld({ reasons, ...held }: Held): HeldInfo {
 }
 
 const explanations: Record<Warning['losses'][number], string> = {
-  'early date': 'its date is before 1970, and other machines get 1970-01-01 until all members are upgraded',
+  'early date': 'its date is before 1970, and other machines get 1970-01-01 until the next scan',
   'syncthing rules':
     "Syncthing's ignore rules apply on this machine, and matching files are neither shared nor received; rename this file to turn the rules off",
   'left behind':

@@ -8,7 +8,7 @@ import { withDirectory as requireDirectory } from './local-options.ts'
 import { makePrivate, requireConversionOptions } from './make-private.ts'
 import type { FolderMethodDeps } from './method-deps.ts'
 import { relocateIfAsked } from './relocate.ts'
-import { invalidKeepMs, retentionOf, retentionPeriod, validKeepMs } from './retention.ts'
+import { invalidKeepMs, retentionPeriod, validKeepMs } from './retention.ts'
 import { requireSchedule, scheduleIfAsked } from './snapshot-schedule.ts'
 import { requireBudget } from './space.ts'
 
@@ -29,7 +29,12 @@ export function folderSet(deps: FolderMethodDeps): PeerFolders['set'] {
       if (conversion && !changesAny(settings)) {
         // `isKnown` says that this machine's state is enough, so the other machines are not asked.
         using handle = await folders.read(name, signal, { isKnown: async () => true })
-        return { name, ...retentionOf(handle.folder), private: handle.folder.isPrivate, conversion }
+        return {
+          name,
+          ...retentionPeriod(handle.folder.retention.keepMs),
+          private: handle.folder.isPrivate,
+          conversion,
+        }
       }
 
       const applied = await applySettings(deps, { folders, name, settings }, { ...options, signal })
@@ -80,7 +85,9 @@ async function applySettings(
 
   // For a folder that is not open here, the period is known only if it was just set. Otherwise `validKeepMs` throws.
   const folder = folders.get(name)
-  const retention = folder ? retentionOf(folder) : retentionPeriod(validKeepMs(newRetention?.keepMs))
+  const retention = folder
+    ? retentionPeriod(folder.retention.keepMs)
+    : retentionPeriod(validKeepMs(newRetention?.keepMs))
 
   return {
     name,

@@ -23,7 +23,7 @@ function requireSnapshotCount(period: string, count: number | undefined, most: n
 
 /**
  * Sets how many monthly and yearly snapshots are kept, if either number is given, and returns the new schedule. Throws
- * ROLE_REFUSED and UPGRADE_NEEDED.
+ * ROLE_REFUSED.
  */
 export async function scheduleIfAsked(
   folders: AllFolders,

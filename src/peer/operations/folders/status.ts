@@ -14,7 +14,7 @@ import { shownChecks } from './checks.ts'
 import { changeOf } from './history.ts'
 import { lockedOf } from './locked.ts'
 import type { FolderMethodDeps } from './method-deps.ts'
-import { retentionOf } from './retention.ts'
+import { retentionPeriod } from './retention.ts'
 import { snapshotsStatusOf } from './snapshot-info.ts'
 import { spaceOf } from './space.ts'
 
@@ -80,7 +80,7 @@ async function commonStatusOf(folder: OpenFolder, signal: AbortSignal): Promise<
   const snapshots = await snapshotsStatusOf(folder, { signal })
   const status = shownStatus(await statusOfFolder(folder, { signal }))
 
-  return { ...status, ...retentionOf(folder), ...snapshots, ...local }
+  return { ...status, ...retentionPeriod(folder.retention.keepMs), ...snapshots, ...local }
 }
 
 function shownStatus({

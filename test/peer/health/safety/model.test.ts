@@ -8,9 +8,6 @@ import { RecentCopies } from '../../../../src/content/pins/groups/recent-copies.
 import { byHolders, byOtherHolders, isJustified } from '../../../../src/content/pins/safety/deletion.ts'
 import { holdersOf, summarize, withoutCopies, withRecentCopies } from '../../../../src/content/pins/verdict.ts'
 import { Block, codecs } from '../../../../src/core/block.ts'
-import { encodeState } from '../../../../src/folders/map/encoding.ts'
-import { emptyState } from '../../../../src/folders/map/join.ts'
-import { hasWholeCopies } from '../../../../src/folders/replication/legacy.ts'
 import { exposureOfCopies, levels } from '../../../../src/peer/health/risk/exposure.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
@@ -94,6 +91,7 @@ function groupsAmong(answers) {
     asked,
     groups: new Groups({
       log: silentLog,
+      membership: {},
       presence: { seesPeer: () => true },
       peers: { ask },
       clock: new VirtualClock(),
@@ -107,16 +105,6 @@ test('before a deletion each machine is asked once, and silent or damaged ones d
   assert.deepEqual(await groups.withConfirmedCopies(cases), [cases[0], cases[3]])
   assert.deepEqual(asked.sort(), [...'ABCD'])
   assert.equal(await groups.areJustified([]), false)
-})
-
-test('the head of an absent machine of an earlier release justifies no deletion', async () => {
-  const block = Block.of(codecs.dagCbor, encodeState(emptyState))
-  const folder = { others: [{ peer: 'B', root: block.cid, isWhole: true }] }
-  const withB = (answer) => {
-    const deps = { store: { get: async () => block }, copies: () => 2, pins: { pool: groupsAmong({ B: answer }) } }
-    return hasWholeCopies(folder, deps, emptyState)
-  }
-  assert.deepEqual([await withB('well'), await withB(undefined)], [true, false])
 })
 
 test('recent copies count while a group is being proven, unless its coordinator contradicts them', () => {
