@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { encodeSet, signWrites } from '../../../src/content/records/encoding.ts'
 import { IndexedTable } from '../../../src/content/records/indexed-table.ts'
-import { indexRow, kinds, rowOf } from '../../../src/content/records/rows.ts'
+import { indexRow, kinds, rowOf, sealRow } from '../../../src/content/records/rows.ts'
 import { emptySet, issue, versionOf } from '../../../src/content/records/version.ts'
 import { partitionOf } from '../../../src/core/keyspace.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
@@ -65,4 +65,17 @@ test('after any changes of owned and stand-in copies, each fingerprint finds its
     }
   })
   await fc.assert(property, { seed: 1, numRuns: 100 })
+})
+
+test('an index that 0.7.0 has sealed is complete only if the seal matches the records', async () => {
+  const table = new MemoryTable()
+  await table.write([
+    { put: indexRow('pin/a'), value: new Uint8Array() },
+    { put: sealRow, value: Uint8Array.of(1) },
+  ])
+  const isComplete = (digest: number): boolean =>
+    new IndexedTable({ table, clock: new VirtualClock(), fingerprinters, digest: () => Uint8Array.of(digest) })
+      .isComplete
+
+  assert.deepEqual([1, 2].map(isComplete), [true, false])
 })

@@ -18,7 +18,7 @@ import { frameOf } from '../../../src/base/frames.ts'
 import { encodeQuestion } from '../../../src/network/exchange/blocks-protocol.ts'
 import { decodeGuestTicket } from '../../../src/network/p2p/door/ticket.ts'
 import { knockAt } from '../../../src/peer/tickets/guest/dial.ts'
-import { attributeLists, pathLists } from '../../../src/peer/tickets/messages.ts'
+import { attributeLists, Dialog, pathLists } from '../../../src/peer/tickets/messages.ts'
 import { bytesOf, clusterOf, eventually, MiB, settle } from '../../twins/cluster.ts'
 import { altered, dialing, fetchTo, sending, throughHub, visitOf } from './guest.ts'
 
@@ -197,6 +197,17 @@ test('uploads add files within the limits of their link, and replace none', asyn
   await assert.rejects(fetchTo(guest.at('album'), ticket), /only receives files/)
   await using sent = await sending(owner.peer, owner.at('album'))
   await assert.rejects(guest.peer.sendTo(guest.at('large'), sent.ticket), /receives no files/)
+})
+
+test('nothing is uploaded to an owner that would drop directories and times', async (t) => {
+  const { ticket } = await owner.peer.links.create('album', { ticket: true, upload: true })
+  const { say } = Dialog.prototype
+  t.mock.method(Dialog.prototype, 'say', function (format, value, ...rest) {
+    return say.call(this, format, value?.kind === 'ready' ? { kind: 'ready', keepsPaths: false } : value, ...rest)
+  })
+
+  await assert.rejects(guest.peer.sendTo(guest.write('flat.txt', 'flat'), ticket), { code: 'LINK_FLAT' })
+  await assert.rejects(owner.peer.stat('album/flat.txt'))
 })
 
 test('an interrupted upload continues, and does not use up the limit twice', async () => {
