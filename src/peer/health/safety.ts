@@ -1,8 +1,6 @@
 // The facts from which findings/list.ts decides whether all content is safe. safety-facts.ts gathers most of them, and
 // the health monitor adds those about absent machines.
-
 import type { MountInfo } from '../../api/mounts.ts'
-import type { CheckResult } from '../../api/peer.ts'
 import type { LostFiles } from '../../api/pins.ts'
 import type { PinsSummary, Shortage } from '../../content/pins/ports.ts'
 import type { Trouble } from '../../core/member.ts'
@@ -57,12 +55,4 @@ export interface SafetyFacts {
   isStorerAway?: boolean
   /** The names of the members whose capacity is 0. */
   withoutCapacity?: readonly string[]
-}
-
-export function passedCheck(check: string, message: string): CheckResult {
-  return { check, ok: true, message }
-}
-
-export function failedCheck(check: string, message: string, mend: string): CheckResult {
-  return { check, ok: false, message, mend }
 }

@@ -24,8 +24,8 @@ import { type Home, outsideStores } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
 import { OutsideStores } from '../home/outside-stores.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
+import type { OnlineDeps } from '../node/online.ts'
 import { followNetwork, requireMayBeOpen } from '../node/open-network.ts'
-import type { PeerPorts } from './assembly/base.ts'
 import { adoptSecret, readSecretFile } from './secret-file.ts'
 
 export interface LockedHomeOptions extends Abortable {
@@ -49,7 +49,7 @@ const lockWaitMs = 10_000
 export async function openLockedHome(
   scope: Scope,
   options: LockedHomeOptions,
-): Promise<Pick<PeerPorts, 'store' | 'outside' | 'log'> & { config: Config }> {
+): Promise<Pick<OnlineDeps, 'store' | 'outside' | 'log'> & { config: Config }> {
   const { home, doing, flags = {}, secretFile, signal } = options
   const output: Log & Partial<AdjustableLog> = options.log ?? silentLog
   const clock = systemClock
@@ -89,7 +89,7 @@ export async function openLockedHome(
 
 /** Merges config.json with the flags, and applies the log level. */
 async function readConfig(
-  { home, store, log, output }: Pick<PeerPorts, 'home' | 'store' | 'log'> & { output: Partial<AdjustableLog> },
+  { home, store, log, output }: Pick<OnlineDeps, 'home' | 'store' | 'log'> & { output: Partial<AdjustableLog> },
   flags: Partial<Config>,
 ): Promise<Config> {
   const settings = await readSettings(home)

@@ -12,8 +12,8 @@ import type { Found } from '../../content/records/types.ts'
 import { impliedBytes } from '../../core/block.ts'
 import { acceptPartial, Inconclusive, untilGap } from '../../core/inconclusive.ts'
 import { counted } from '../../core/units.ts'
-import { failedCheck, passedCheck } from '../health/safety.ts'
 import type { Components } from '../node/assemble.ts'
+import { failedCheck, passedCheck } from './check-results.ts'
 import { operationLimits, operationTimes } from './limits.ts'
 
 export interface KeepingDeps extends Pick<Components, 'records' | 'roots' | 'names' | 'isAlone'> {

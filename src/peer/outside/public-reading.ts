@@ -10,13 +10,20 @@ import { Scope } from '../../base/scope.ts'
 import { isPrivateBlock } from '../../core/block.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
 import { NodeError } from '../home/errors.ts'
-import type { PeerBase } from '../operations/assembly/base.ts'
+import type { OnlineDeps } from '../node/online.ts'
+import type { PeerState } from '../operations/assembly/state.ts'
 import type { Content } from '../operations/content.ts'
+import type { Operations } from '../operations/in-flight.ts'
 import { clusterPins } from '../operations/pins.ts'
 import type { Reading, ReadOptions, Resolved } from '../operations/reading.ts'
 import { almostCid, type NameResolvers } from '../operations/refs.ts'
 
-export type PublicReadingDeps = Pick<PeerBase, 'ports' | 'state' | 'operations'> & { reading: Reading }
+export interface PublicReadingDeps {
+  ports: OnlineDeps
+  state: PeerState
+  operations: Operations
+  reading: Reading
+}
 
 /** `isOutside`: the content is in a store that ends with the call, and not in this peer's. */
 export type Work<T> = (content: Content, resolved: Resolved & { isOutside?: true }, signal: AbortSignal) => Promise<T>

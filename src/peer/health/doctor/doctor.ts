@@ -10,12 +10,12 @@ import type { DiskSpace } from '../../../content/store/disk-space.ts'
 import type { Member } from '../../../core/member.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../../core/units.ts'
 import type { Findability } from '../../../network/routing/announcer.ts'
+import { failedCheck, passedCheck } from '../../operations/check-results.ts'
 import { isAboutIpns } from '../findings/causes.ts'
 import { findingInfos, problemOfVerdict, safetyOf } from '../findings/verdict.ts'
 import { healthLimits, healthTimes } from '../limits.ts'
 import { freeText } from '../problems/list.ts'
 import type { Problem } from '../problems/problem.ts'
-import { failedCheck, passedCheck } from '../safety.ts'
 import { absentHubCheck, type NetworkFacts, networkChecks } from './network-checks.ts'
 
 /** The facts that are available only while a peer is running. */

@@ -7,8 +7,9 @@ import type { Trouble } from '../../../core/member.ts'
 import type { Reach } from '../../../network/p2p/reach/verdict.ts'
 import type { HubState } from '../../../network/routing/hub-index.ts'
 import { publicBootstrapAddresses, publicBootstrapHint } from '../../home/bootstrap.ts'
+import { failedCheck, passedCheck } from '../../operations/check-results.ts'
 import type { Problem } from '../problems/problem.ts'
-import { failedCheck, passedCheck, type SafetyFacts } from '../safety.ts'
+import type { SafetyFacts } from '../safety.ts'
 
 export interface NetworkFacts extends SafetyFacts {
   reach: Reach

@@ -1,11 +1,11 @@
 // The sentence for each finding, that is, for each reason why content is not safe. The verdict shows only the first
 // finding, so some sentences also count the others of their kind. remedies.ts has the advice. These are pure functions.
 import * as commands from '../../../advice/commands.ts'
-import type { LostFiles } from '../../../api/pins.ts'
 import type { Doubt, Shortage } from '../../../content/pins/ports.ts'
 import { counted } from '../../../core/units.ts'
 import { endings } from '../../access-keys/record.ts'
 import { stagedIn } from '../../mounts/text.ts'
+import { lostText } from '../lost-text.ts'
 import type { SafetyFacts } from '../safety.ts'
 import type { Cause, Finding, Lapse } from './causes.ts'
 import {
@@ -24,8 +24,10 @@ import {
 
 export const clusterNotReachedText =
   'this machine has not reached its cluster yet, and knows nothing about the copies there'
+
 export const lostCatalogText =
   'this machine has lost its catalog (the database of its content), and with it its open folders and all versions and pins that no other machine has'
+
 export const incompleteLockText =
   'this machine has lost part of its locked content, and has not recovered it from another machine yet'
 
@@ -177,15 +179,6 @@ export function safeText(facts: SafetyFacts): string {
   if (isAnyAway) return `${subject} is on two machines or more, counting those that are offline for now`
 
   return `${subject} is on every machine that can store it; more copies are made when more machines join`
-}
-
-/** Formats a text such as `3 files cannot be read from any machine that is online: "a", "b", "c"`. */
-export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): string {
-  const named = paths.slice(0, 5).map((path) => JSON.stringify(path))
-  const more = files > named.length ? ` and ${files - named.length} more` : ''
-  const subject = files === 1 ? '1 file' : `${files} files`
-
-  return `${subject} cannot be read from any machine that is online: ${named.join(', ')}${more}`
 }
 
 /** How many pins have too few copies, and why. A `noun` other than the default is used for pins and folders alike. */
