@@ -17,17 +17,12 @@ import type { Home } from '../home/home.ts'
 import { addContent, type Source } from './content.ts'
 import { OffloadingWriter } from './offloading.ts'
 import { streamNote, unpinnedNote, withNote } from './pin-notes.ts'
-import {
-  copiesAdded,
-  type PinningDeps,
-  type PinRequestOptions,
-  pinContent,
-  requireNoPinOptions,
-  requireValidPinRequest,
-  streamingPins,
-  waitForCopies,
-} from './pins.ts'
+import { type PinRequestOptions, requireNoPinOptions, requireValidPinRequest } from './pin-request.ts'
+import { copiesAdded } from './pin-results.ts'
+import type { PinningDeps } from './pinning-deps.ts'
+import { pinContent } from './pins.ts'
 import { requireWithin, withFetchLimit } from './size-limit.ts'
+import { streamingPins, waitForCopies } from './wait-for-copies.ts'
 
 export interface AddingDeps {
   store: Store

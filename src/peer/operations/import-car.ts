@@ -9,16 +9,13 @@ import type { BlockWriter } from '../../core/ports.ts'
 import { NodeError } from '../home/errors.ts'
 import { type ContentDeps, contentOf } from './content.ts'
 import { unpinnedNote, withNote } from './pin-notes.ts'
-import {
-  copiesAdded,
-  type PinningDeps,
-  pinContent,
-  requireNoPinOptions,
-  requireValidPinRequest,
-  waitForCopies,
-} from './pins.ts'
+import { requireNoPinOptions, requireValidPinRequest } from './pin-request.ts'
+import { copiesAdded } from './pin-results.ts'
+import type { PinningDeps } from './pinning-deps.ts'
+import { pinContent } from './pins.ts'
 import type { PinReplacements } from './replace/replacements.ts'
 import { requireWithin, type SizeLimit, withFetchLimit } from './size-limit.ts'
+import { waitForCopies } from './wait-for-copies.ts'
 
 interface ImportDeps extends ContentDeps {
   pinning: PinningDeps

@@ -4,9 +4,11 @@ import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { LinksOf } from '../../core/ports.ts'
 import { type PublicReadingDeps, readAsAsked } from '../outside/public-reading.ts'
-import { defaultLabelOf, pinContent, requireValidPinRequest, waitForCopies } from './pins.ts'
+import { defaultLabelOf, requireValidPinRequest } from './pin-request.ts'
+import { pinContent } from './pins.ts'
 import type { KeyOptions } from './reading.ts'
 import { withFetchLimit } from './size-limit.ts'
+import { waitForCopies } from './wait-for-copies.ts'
 
 export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinOptions & KeyOptions): Promise<PinInfo> {
   const { state } = deps

@@ -12,7 +12,7 @@ import { NodeError } from '../home/errors.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import { withNote } from './pin-notes.ts'
 import { whileFetched } from './pin-ref.ts'
-import { requireValidPinRequest } from './pins.ts'
+import { requireValidPinRequest } from './pin-request.ts'
 import type { KeyOptions } from './reading.ts'
 import type { NamedPins } from './replace/named-pins.ts'
 

@@ -15,8 +15,10 @@ import type { Online } from '../node/online.ts'
 import { rootOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
 import { requireUnnamed } from './names.ts'
-import { listPins, type PinningDeps, restorePin, unpinContent, unpinnedInfo } from './pins.ts'
+import { listPins, unpinnedInfo } from './pin-list.ts'
+import type { PinningDeps } from './pinning-deps.ts'
 import type { KeyOptions, Reading } from './reading.ts'
+import { restorePin, unpinContent } from './unpin.ts'
 
 export interface TrashDeps {
   operations: Operations

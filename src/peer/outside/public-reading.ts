@@ -14,7 +14,7 @@ import type { OnlineDeps } from '../node/online.ts'
 import type { PeerState } from '../operations/assembly/state.ts'
 import type { Content } from '../operations/content.ts'
 import type { Operations } from '../operations/in-flight.ts'
-import { clusterPins } from '../operations/pins.ts'
+import { clusterPins } from '../operations/pinning-deps.ts'
 import type { Reading, ReadOptions, Resolved } from '../operations/reading.ts'
 import { almostCid, type NameResolvers } from '../operations/refs.ts'
 

@@ -12,7 +12,9 @@ import { counted } from '../../core/units.ts'
 import type { SharingGate } from '../gate/gate.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
-import { defaultLabelOf, type PinningDeps, pinContent } from '../operations/pins.ts'
+import { defaultLabelOf } from '../operations/pin-request.ts'
+import type { PinningDeps } from '../operations/pinning-deps.ts'
+import { pinContent } from '../operations/pins.ts'
 import { privateContent, publicLinks, storedContents } from './contents.ts'
 
 export interface PublicPinDeps {

@@ -11,16 +11,13 @@ import type { Member } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import type { Components } from '../../../src/peer/node/assemble.ts'
 import { announced } from '../../../src/peer/node/roots.ts'
-import {
-  copiesAdded,
-  listPins,
-  type PinningDeps,
-  pinContent,
-  pinStatus,
-  requireValidPinRequest,
-  unpinContent,
-  waitForCopies,
-} from '../../../src/peer/operations/pins.ts'
+import { listPins, pinStatus } from '../../../src/peer/operations/pin-list.ts'
+import { requireValidPinRequest } from '../../../src/peer/operations/pin-request.ts'
+import { copiesAdded } from '../../../src/peer/operations/pin-results.ts'
+import type { PinningDeps } from '../../../src/peer/operations/pinning-deps.ts'
+import { pinContent } from '../../../src/peer/operations/pins.ts'
+import { unpinContent } from '../../../src/peer/operations/unpin.ts'
+import { waitForCopies } from '../../../src/peer/operations/wait-for-copies.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { MemoryTable } from '../../twins/table.ts'

@@ -8,7 +8,7 @@ import type { Components } from '../../node/assemble.ts'
 import { requireMember, requireRecords } from '../../node/membership.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
-import type { PinningDeps } from '../pins.ts'
+import type { PinningDeps } from '../pinning-deps.ts'
 
 export interface PeerState {
   /** The settings in force. */

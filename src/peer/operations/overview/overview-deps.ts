@@ -11,7 +11,7 @@ import type { Home } from '../../home/home.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { Online } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
-import type { PinningDeps } from '../pins.ts'
+import type { PinningDeps } from '../pinning-deps.ts'
 
 export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   home: Home

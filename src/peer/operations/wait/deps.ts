@@ -9,7 +9,7 @@ import type { Config } from '../../home/config.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { Online } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
-import type { PinningDeps } from '../pins.ts'
+import type { PinningDeps } from '../pinning-deps.ts'
 
 export interface WaitDeps extends Pick<ActivityDeps, 'activities'> {
   clock: Clock
