@@ -1,10 +1,10 @@
 // The potluck commands that messages suggest, by topic. Callers pass names and paths unquoted, or a placeholder such
 // as `NAME`. `test/cli/quoted-commands.test.ts` checks that the CLI has each command, flag and setting.
 import { shellQuote } from '../base/shell-word.ts'
-import { suggest } from '../base/suggestions.ts'
+import { type Advised, suggest } from '../base/suggestions.ts'
 
 /** An operand that starts with a dash needs `--` before it. No flag can follow `--`, so the flags then come earlier. */
-function line(name: string, operands: string[], flags: string[] = []): string {
+function line(name: string, operands: string[], flags: string[] = []): Advised {
   const firstDashedIndex = operands.findIndex((operand) => operand.startsWith('-'))
   const words = firstDashedIndex < 0 ? [...operands, ...flags] : operands.toSpliced(firstDashedIndex, 0, ...flags, '--')
   const text = [program(), name, ...words.map(shellQuote)].join(' ')
@@ -12,12 +12,12 @@ function line(name: string, operands: string[], flags: string[] = []): string {
 }
 
 /** Defines a command with fixed flags. Without operands, the result only names the command. */
-function command(name: string, ...flags: string[]): (...operands: string[]) => string {
+function command(name: string, ...flags: string[]): (...operands: string[]) => Advised {
   return (...operands) => line(name, operands, flags)
 }
 
 /** Defines the command that shows or changes a setting. */
-function setting(key: string): (...values: string[]) => string {
+function setting(key: string): (...values: string[]) => Advised {
   return (...values) => line('config', [key, ...values])
 }
 
@@ -27,8 +27,8 @@ export function program(home?: string): string {
 }
 
 /** Makes a command line from this file act on the given home directory. */
-export function inHome(home: string | undefined, commandLine: string): string {
-  return program(home) + commandLine.slice(program().length)
+export function inHome(home: string | undefined, commandLine: Advised): string {
+  return program(home) + commandLine.text.slice(program().length)
 }
 
 // The peer and its health
@@ -79,9 +79,9 @@ export const inviteAllFolders = command('invite', '--folders', 'all')
 export const inviteFolders = command('invite', '--folders')
 export const inviteHub = command('invite', '--hub')
 export const inviteMember = command('invite', '--role', 'member')
-export const inviteOnce = (role: string): string => line('invite', [], ['--role', role, '--once'])
+export const inviteOnce = (role: string): Advised => line('invite', [], ['--role', role, '--once'])
 export const inviteStorage = command('invite', '--role', 'storage', '--zone', 'NAME')
-export const inviteStorageOnce = (zone: string): string =>
+export const inviteStorageOnce = (zone: string): Advised =>
   line('invite', [], ['--role', 'storage', '--zone', zone, '--once'])
 export const inviteToZone = command('invite', '--zone', 'NAME')
 export const join = command('join')
@@ -93,7 +93,7 @@ export const membersJson = command('members', '--json')
 export const role = command('role')
 export const secret = command('secret')
 export const rotate = command('rotate')
-export const rotateExclude = (...machines: string[]): string => line('rotate', [], ['--exclude', ...machines])
+export const rotateExclude = (...machines: string[]): Advised => line('rotate', [], ['--exclude', ...machines])
 export const recover = command('recover')
 export const recoverAcceptLoss = command('recover', '--accept-loss')
 export const peers = command('peers')
@@ -110,7 +110,7 @@ export const pinLs = command('pin ls')
 export const pinLsRemoved = command('pin ls', '--removed')
 export const pinOrphans = command('pin orphans')
 export const pinRestore = command('pin restore')
-export const pinSet = (ref: string, copies: string): string => line('pin set', [ref], ['--copies', copies])
+export const pinSet = (ref: string, copies: string): Advised => line('pin set', [ref], ['--copies', copies])
 export const pinSetAll = command('pin set', '--all', '--copies', 'N')
 export const pinRm = command('pin rm')
 export const pinRmNow = command('pin rm', '--now')
@@ -174,16 +174,16 @@ export const folderStatusDisk = command('folder status', '--disk')
 export const folderDismiss = command('folder dismiss')
 export const folderLocks = command('folder locks')
 export const folderPurge = command('folder purge')
-export const copySnapshot = (name: string, snapshot: string): string =>
+export const copySnapshot = (name: string, snapshot: string): Advised =>
   line('folder restore', [name], ['--snapshot', snapshot, '-o', 'DIR'])
 export const folderRestore = command('folder restore')
-export const folderRestoreAt = (name: string, path: string, at: string): string =>
+export const folderRestoreAt = (name: string, path: string, at: string): Advised =>
   line('folder restore', [name, path], ['--at', at])
-export const restoreSnapshot = (name: string, snapshot: string): string =>
+export const restoreSnapshot = (name: string, snapshot: string): Advised =>
   line('folder restore', [name], ['--snapshot', snapshot])
-export const undoMassChange = (name: string, snapshot: string): string =>
+export const undoMassChange = (name: string, snapshot: string): Advised =>
   line('folder restore', [name], ['--snapshot', snapshot, '--affected-only'])
-export const undoMassDeletion = (name: string, snapshot: string): string =>
+export const undoMassDeletion = (name: string, snapshot: string): Advised =>
   line('folder restore', [name], ['--snapshot', snapshot, '--affected-only', '--deleted-only'])
 export const folderSnapshot = command('folder snapshot')
 export const folderSnapshotRemove = command('folder snapshot', '--remove')
@@ -201,9 +201,9 @@ export const kitRevoke = command('kit revoke')
 
 // Access keys, links and mounts
 export const keyCreate = command('key create')
-export const keyCreateForPublishing = (name: string): string => line('key create', [name], ['--publish'])
+export const keyCreateForPublishing = (name: string): Advised => line('key create', [name], ['--publish'])
 export const keyCreateForApi = command('key create', '--api')
-export const keyCreateForFolder = (key: string, name: string): string => line('key create', [key], ['--folder', name])
+export const keyCreateForFolder = (key: string, name: string): Advised => line('key create', [key], ['--folder', name])
 export const keyCreateWithFolderFlag = command('key create', '--folder')
 export const keyKeep = command('key keep')
 export const keyLs = command('key ls')

@@ -1,15 +1,17 @@
 // Advice about adding, naming and pinning content, and about keeping it from garbage collection.
+
+import { advise } from '../base/suggestions.ts'
 import * as commands from './commands.ts'
 
-export const pipeIntoAdd = `to add its output, pipe it into '${commands.addStdin()}'`
+export const pipeIntoAdd = advise`to add its output, pipe it into '${commands.addStdin()}'`
 
-export const listNames = `'${commands.nameLs()}' shows all names`
+export const listNames = advise`'${commands.nameLs()}' shows all names`
 
 export const addBeforeCollecting = `add or fetch them again before you run '${commands.gc()}'`
 
 export const findRoomForPin = `run '${commands.doctor()}' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need`
 
-export const removeAllPins = `'${commands.pinRm('REF')}' removes all of these pins`
+export const removeAllPins = advise`'${commands.pinRm('REF')}' removes all of these pins`
 
 export const pinBlockstoreData = `data that a program has put in the blockstore is copied only after '${commands.pinAdd('CID')}' of its root`
 

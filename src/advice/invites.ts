@@ -1,8 +1,10 @@
 // Advice about invites: where to get one, and how a machine or a hub gets back into its cluster.
+
+import { advise, type Sentence } from '../base/suggestions.ts'
 import * as commands from './commands.ts'
 
 /** The command that creates an invite to readmit a machine with this role. It must not grant a higher role. */
-export function inviteFor(role: string | undefined): string {
+export function inviteFor(role: string | undefined): Sentence {
   return role !== undefined && role !== 'admin' ? commands.inviteOnce(role) : commands.invite()
 }
 
@@ -20,10 +22,10 @@ export function readmitIfUnlisted(role: string | undefined): string {
 
 export const rejoin = `to rejoin as a new member, run '${commands.join('INVITE')}' with a new invite`
 
-export const renewHub = `give the hub a new invite from '${commands.inviteHub()}'`
+export const renewHub = advise`give the hub a new invite from '${commands.inviteHub()}'`
 
-export const print = `'${commands.invite()}' prints one`
+export const print = advise`'${commands.invite()}' prints one`
 
-export const createOnMember = `run '${commands.invite()}' on a member`
+export const createOnMember = advise`run '${commands.invite()}' on a member`
 
-export const neededByHub = `the hub needs a new invite from '${commands.inviteHub()}'`
+export const neededByHub = advise`the hub needs a new invite from '${commands.inviteHub()}'`

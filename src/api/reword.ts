@@ -1,6 +1,7 @@
 // Words the suggestions of an error (src/base/suggestions.ts) for a program: a command becomes a call of its method or
 // route, and a flag becomes its option. A command without an operation, such as `start`, stays as it is.
-import { type CommandSuggestion, type Suggestion, suggestionsOf } from '../base/suggestions.ts'
+import { suggestionsOf } from '../base/errors.ts'
+import type { CommandSuggestion, Suggestion } from '../base/suggestions.ts'
 import { listOperations, type NamedOperation } from './operation.ts'
 import { operations } from './operations.ts'
 import type { Fields } from './schema.ts'

@@ -2,20 +2,40 @@
 // help. Each component has one subclass with a closed union of codes, and the peer's error table gives each code its
 // exit code and HTTP status. Any other error is either passed on from the system or a bug in potluck.
 
-import { attachSuggestions } from './suggestions.ts'
+import { type Sentence, type Suggestion, suggestionsIn } from './suggestions.ts'
+
+const suggestions = Symbol('suggestions')
 
 export abstract class CodedError<Code extends string = string> extends Error {
   readonly code: Code
   /** True when the same call may succeed later without anything else changing. */
   readonly retryable: boolean
 
-  constructor(code: Code, sentence: string, options: { retryable?: boolean; cause?: unknown } = {}) {
-    super(sentence, options.cause === undefined ? undefined : { cause: options.cause })
+  constructor(code: Code, sentence: Sentence, options: { retryable?: boolean; cause?: unknown } = {}) {
+    super(String(sentence), options.cause === undefined ? undefined : { cause: options.cause })
     this.code = code
     this.retryable = options.retryable ?? false
     this.name = new.target.name
-    attachSuggestions(this)
+
+    // The message may quote that of its cause.
+    keepSuggestions(this, [...suggestionsIn(sentence), ...suggestionsOf(options.cause)])
   }
+}
+
+/** Adds a text to the end of the message of an error. */
+export function appendTo(error: CodedError, text: Sentence): void {
+  error.message += text
+  keepSuggestions(error, [...suggestionsOf(error), ...suggestionsIn(text)])
+}
+
+/** The property is not enumerable, so programs do not print it. */
+function keepSuggestions(error: Error, value: readonly Suggestion[]): void {
+  Object.defineProperty(error, suggestions, { value, configurable: true })
+}
+
+/** The commands and flags that the message of an error suggests. */
+export function suggestionsOf(error: unknown): readonly Suggestion[] {
+  return (error as { [suggestions]?: Suggestion[] } | null | undefined)?.[suggestions] ?? []
 }
 
 export type BaseErrorCode = 'TIMED_OUT' | 'TRUNCATED' | 'FRAME_TOO_LARGE' | 'PROTOBUF_INVALID'

@@ -1,7 +1,6 @@
-// The commands and flags that a message suggests, as data. A message is written once, for the command line. Whoever
-// produces a suggestion's text records here what it means, and an error keeps the records of the texts that it
-// contains. The library and the HTTP API then put their own names in place of those texts (src/api/reword.ts).
-import { Lru } from './lru.ts'
+// The commands and flags that a message suggests, as data. A message is written once, for the command line, as a
+// template with the tag `advise`. An error keeps the suggestions of its message, and the library and the HTTP API put
+// their own names in place of those texts (src/api/reword.ts). A template without the tag gives only the text.
 
 export interface CommandSuggestion {
   text: string
@@ -13,31 +12,35 @@ export interface CommandSuggestion {
 
 export type Suggestion = CommandSuggestion | { text: string; option: string }
 
-/** Plain words and settings. Constants contain some, so the many texts with a CID or a path must not displace them. */
-const lasting = new Lru<string, Suggestion>(1024)
-const recent = new Lru<string, Suggestion>(64)
-const ofErrors = new WeakMap<object, Suggestion[]>()
+/** A text together with the suggestions that it contains. */
+export class Advised {
+  readonly text: string
+  readonly suggestions: readonly Suggestion[]
 
-/** Records a suggestion, and returns its text. */
-export function suggest(suggestion: Suggestion): string {
-  const { text } = suggestion
-  const isSetting = 'command' in suggestion && suggestion.command === 'config'
-  const known = isSetting || /^[A-Za-z -]+\.*$/.test(text) ? lasting : recent
-  known.set(text, suggestion)
-  return text
+  constructor(text: string, suggestions: readonly Suggestion[]) {
+    this.text = text
+    this.suggestions = suggestions
+  }
+
+  toString(): string {
+    return this.text
+  }
 }
 
-/** Gives a new error the suggestions in its message, which may quote that of its cause. */
-export function attachSuggestions(error: Error): void {
-  const { message, cause } = error
-  const maySuggest = message.includes('potluck ') || message.includes('--') || message.includes(' -o')
-  if (!maySuggest) return
+export type Sentence = string | Advised
 
-  const known = [...suggestionsOf(cause), ...recent.values(), ...lasting.values()]
-  const contained = known.filter(({ text }) => message.includes(text))
-  ofErrors.set(error, contained)
+export function suggest(suggestion: Suggestion): Advised {
+  return new Advised(suggestion.text, [suggestion])
 }
 
-export function suggestionsOf(error: unknown): Suggestion[] {
-  return ofErrors.get(error as object) ?? []
+export function advise(texts: TemplateStringsArray, ...values: unknown[]): Advised {
+  return new Advised(String.raw({ raw: texts }, ...values), values.flatMap(suggestionsIn))
+}
+
+export function joinSentences(sentences: readonly Sentence[], separator: string): Advised {
+  return new Advised(sentences.join(separator), sentences.flatMap(suggestionsIn))
+}
+
+export function suggestionsIn(value: unknown): readonly Suggestion[] {
+  return value instanceof Advised ? value.suggestions : []
 }

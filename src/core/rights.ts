@@ -2,6 +2,7 @@
 // them; until then every member is an admin. src/network/rights implements `Rights` from the *ledger*, the signed
 // history of roles.
 import * as memberAdvice from '../advice/members.ts'
+import { advise } from '../base/suggestions.ts'
 import { CoreError } from './block.ts'
 import type { PeerId } from './peer.ts'
 
@@ -96,7 +97,10 @@ export function requireRight(rights: Pick<Rights, 'roleOf'>, peer: PeerId, actio
   const { least, text } = permissions[action]
   const who = least === 'admin' ? 'an admin' : 'an admin or a member'
   const has = role ? `has the role ${role}` : 'is not admitted to the cluster'
-  throw new CoreError('ROLE_REFUSED', `only ${who} can ${text}, and this machine ${has}; ${memberAdvice.findAdmins}`)
+  throw new CoreError(
+    'ROLE_REFUSED',
+    advise`only ${who} can ${text}, and this machine ${has}; ${memberAdvice.findAdmins}`,
+  )
 }
 
 /** Public-key encryption to the identity of a peer. */

@@ -3,6 +3,7 @@
 import * as folderAdvice from '../advice/folders.ts'
 import * as historyAdvice from '../advice/history.ts'
 import { CodedError } from '../base/errors.ts'
+import { advise } from '../base/suggestions.ts'
 
 export type FoldersErrorCode =
   | 'BUCKET_STATE'
@@ -35,7 +36,7 @@ export function invalid(what: string): FoldersError {
 /** The error for a restore to a time at which the path did not exist. */
 export function nothingThen(names: readonly string[]): FoldersError {
   const where = names.length === 0 ? 'in the folder' : `at '${names.join('/')}'`
-  const why = `there was nothing ${where} at that time; ${historyAdvice.listVersions}`
+  const why = advise`there was nothing ${where} at that time; ${historyAdvice.listVersions}`
   return new FoldersError('FOLDER_PATH_UNKNOWN', why)
 }
 
@@ -47,6 +48,6 @@ export function purgeOfBackup(path: string, original: string): FoldersError {
 }
 
 export function unknownFolder(name: string): FoldersError {
-  const advice = folderAdvice.splitPath(name) + folderAdvice.findUnknown
-  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}' here; ${advice}`)
+  const advice = advise`${folderAdvice.splitPath(name)}${folderAdvice.findUnknown}`
+  return new FoldersError('FOLDER_UNKNOWN', advise`there is no folder '${name}' here; ${advice}`)
 }

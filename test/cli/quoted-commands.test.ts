@@ -49,7 +49,7 @@ test('messages quote only commands, flags and settings that exist', async () => 
   assert.ok(quoted.length > 10)
   const { inHome: _, ...suggested } = commands
   for (const [name, make] of Object.entries(suggested))
-    quoted.push({ path: `commands.${name}`, line: make('X', 'X', 'X').replace(/^potluck /, '') })
+    quoted.push({ path: `commands.${name}`, line: String(make('X', 'X', 'X')).replace(/^potluck /, '') })
   assert.ok(quoted.length > 100)
   assert.deepEqual(
     quoted.filter(({ line }) => unknownWords(line).length > 0),
@@ -58,13 +58,13 @@ test('messages quote only commands, flags and settings that exist', async () => 
 })
 
 test('suggested commands quote their operands, the values of flags and the home directory', () => {
-  assert.equal(commands.restoreSnapshot('my photos', '$1'), `potluck folder restore "my photos" --snapshot '$1'`)
+  assert.equal(commands.restoreSnapshot('my photos', '$1').text, `potluck folder restore "my photos" --snapshot '$1'`)
   assert.equal(commands.inHome('/my home', commands.status()), 'potluck --home "/my home" status')
 })
 
 test('a name that starts with a dash follows the flags and a single --', () => {
-  assert.equal(commands.folderSetPrivate('-a'), 'potluck folder set --private -- -a')
-  assert.equal(commands.folderMerge('-a', '-b'), 'potluck folder merge -- -a -b')
-  assert.equal(commands.folderRestoreAt('a', '-b', '1h'), 'potluck folder restore a --at 1h -- -b')
-  assert.equal(commands.restoreSnapshot('a', '-b'), 'potluck folder restore a --snapshot -b')
+  assert.equal(commands.folderSetPrivate('-a').text, 'potluck folder set --private -- -a')
+  assert.equal(commands.folderMerge('-a', '-b').text, 'potluck folder merge -- -a -b')
+  assert.equal(commands.folderRestoreAt('a', '-b', '1h').text, 'potluck folder restore a --at 1h -- -b')
+  assert.equal(commands.restoreSnapshot('a', '-b').text, 'potluck folder restore a --snapshot -b')
 })

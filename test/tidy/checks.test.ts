@@ -370,6 +370,12 @@ test('commands in messages are found in every layer, and those in help are allow
   finds(suggestedCommands(sources), /cli\/a\.ts:2/, /advice\/a\.ts:1/, /peer\/a\.ts:1/, /s3\/a\.ts:2: call/)
 })
 
+test('an error whose template would drop its suggestion is found', () => {
+  const thrown = (tag) => `throw new NodeError('X', ${tag}\`run \${commands.gc()}\`)`
+  const sources = files({ 'src/peer/a.ts': `${thrown('advise')}\n${thrown('')}`, 'src/cli/a.ts': thrown('') })
+  finds(suggestedCommands(sources), /peer\/a\.ts:2: tag/)
+})
+
 test('flags in messages are found outside the command line', () => {
   const sources = files({
     'src/peer/a.ts': "const a = 'use --force'\nconst b = `give it with -o`\nconst c = ['--force', 'color: var(--ink)']",

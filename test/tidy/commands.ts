@@ -35,7 +35,12 @@ export function suggestedCommands(sources: Source[]): Finding[] {
   const command = new RegExp(`'potluck |\\bpotluck (--\\w+|${commandNames(sources).filter(Boolean).join('|')})\\b`)
   return sources
     .filter(({ path }) => path.startsWith('src/') && !exempt.some((prefix) => path.startsWith(prefix)))
-    .flatMap((source) => [...spelledOut(source, command), ...uncalled(source), ...spelledOutFlags(source)])
+    .flatMap((source) => [
+      ...spelledOut(source, command),
+      ...uncalled(source),
+      ...spelledOutFlags(source),
+      ...untagged(source),
+    ])
 }
 
 function spelledOut(source: Source, command: RegExp): Finding[] {
@@ -55,7 +60,6 @@ const withOwnFlags = [
   'src/cli/',
   'src/advice/system.ts',
   'src/api/reword.ts',
-  'src/base/suggestions.ts',
   'src/interfaces/gateway/links/style.ts',
   'src/peer/autostart/',
   'src/peer/mounts/sleep-guard.ts',
@@ -73,6 +77,26 @@ function spelledOutFlags(source: Source): Finding[] {
     if (!/(^| |(?<!var)\()(--[a-z]|-o\b)/.test(text.replace(/'--[^']*'/g, ''))) return []
     return [`${source.path}:${lineOf(source, node.start)}: this string names a flag; take it from src/advice/option.ts`]
   })
+}
+
+const isTemplate = ({ type }: SyntaxNode): boolean => type === 'TemplateLiteral'
+
+/** In an error, a template without the tag `advise` would keep the text of a suggestion and drop its data. */
+function untagged(source: Source): Finding[] {
+  // These show their errors as they are.
+  if (/^src\/(cli|interfaces\/(s3|webdav))\//.test(source.path)) return []
+
+  const nodes = nodesOf(source.program)
+  const errors = nodes.filter(({ node }) => {
+    const isNewError = node.type === 'NewExpression' && /.Error$/.test(nameOf(node.callee) ?? '')
+    return isNewError || node.type === 'ThrowStatement'
+  })
+
+  return nodes
+    .filter(({ node, parent }) => isTemplate(node) && parent?.type !== 'TaggedTemplateExpression')
+    .filter(({ node }) => /\$\{(commands\.|option\(|[a-z]+Advice\.)/.test(source.text.slice(node.start, node.end)))
+    .filter(({ node }) => errors.some((error) => error.node.start <= node.start && node.end <= error.node.end))
+    .map(({ node }) => `${source.path}:${lineOf(source, node.start)}: tag this template with advise`)
 }
 
 /** The type checker accepts a function in a template, where it would print its source code. */

@@ -21,7 +21,7 @@ import { oneLine } from '../output.ts'
 export function folderQuestions({ peer, output, signal }: OnPeer): FolderQuestions {
   return {
     async sharesAnyway(name: string, hidden: readonly HiddenFolder[]) {
-      output.warn(oneLine(possibleNamesake(name, hidden)))
+      output.warn(oneLine(String(possibleNamesake(name, hidden))))
       return (await agrees('Create a separate folder of that name instead?', signal)) === true
     },
     downloads: (sentence) => agrees(oneLine(`${sentence}. Continue?`), signal),

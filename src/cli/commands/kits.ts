@@ -206,7 +206,7 @@ function sayNotIncluded(
   output: OnPeer['output'],
   { holders, others, trash }: Pick<KitChecked, 'holders' | 'others' | 'trash'>,
 ): void {
-  if (trash) output.say(trashText(trash))
+  if (trash) output.say(String(trashText(trash)))
   const silent = silentAddresses(holders)
   if (silent.length > 0)
     output.say(`no answer for this kit at ${silent.join(', ')}; what only those machines have is not included`)

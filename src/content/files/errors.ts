@@ -4,6 +4,7 @@
 import { option } from '../../advice/option.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 
 export type FilesErrorCode =
   | 'NOT_FOUND_PATH'
@@ -39,8 +40,8 @@ export class FilesError extends CodedError<FilesErrorCode> {}
 
 /** Converts a file system error to a `FilesError`. `doing` is the verb in "cannot … 'path'". */
 export function diskError(error: unknown, doing: string, path: string): FilesError {
-  const failed = (code: FilesErrorCode, reason: string, retryable = false) =>
-    new FilesError(code, `cannot ${doing} '${path}': ${reason}`, { cause: error, retryable })
+  const failed = (code: FilesErrorCode, reason: Sentence, retryable = false) =>
+    new FilesError(code, advise`cannot ${doing} '${path}': ${reason}`, { cause: error, retryable })
 
   switch (codeOf(error)) {
     case 'ENOENT':
@@ -61,7 +62,7 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
     case 'ENOTEMPTY':
       return failed(
         'TARGET_EXISTS',
-        `something else is already there; a file or link is replaced only with ${option('overwrite')}`,
+        advise`something else is already there; a file or link is replaced only with ${option('overwrite')}`,
       )
     case 'EBUSY':
     case 'ETXTBSY':

@@ -16,6 +16,7 @@
 
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
+import { advise } from '../../base/suggestions.ts'
 import { otherVersionOf, parseCid } from '../../core/cid.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
@@ -344,7 +345,7 @@ export function withRequest(
   if (others.length >= pinLimits.requestsMax)
     throw new PinsError(
       'COPIES_INVALID',
-      `${cid} has been pinned ${others.length} times, and cannot be pinned again; ${contentAdvice.removeAllPins}`,
+      advise`${cid} has been pinned ${others.length} times, and cannot be pinned again; ${contentAdvice.removeAllPins}`,
     )
 
   return {

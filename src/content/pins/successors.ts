@@ -4,6 +4,7 @@
 // The ID `abc.2` has the *stem* `abc` and 2 *turns*. A successor keeps the stem and has more turns: `abc` becomes
 // `abc.1` in the trash, and `abc.2` when it is restored. So odd turns mean "in the trash", and even turns "active".
 import * as contentAdvice from '../../advice/content.ts'
+import { advise } from '../../base/suggestions.ts'
 import { PinsError } from './errors.ts'
 import { pinLimits } from './limits.ts'
 import { isRemoved, type Pin, type PinRequest, turnsOf, withoutRequests } from './pin.ts'
@@ -24,7 +25,10 @@ export function withCopies(pin: Pin, copies: number, nowMs: number): Pin {
     const turns = successorTurns(requestsByStem.get(stem)!, copies)
     const longestLaterId = `${stem}.${turns + spareTurns}`
     if (longestLaterId.length > pinLimits.requestIdCharactersMax)
-      throw new PinsError('COPIES_INVALID', `${pin.cid} has been changed too often; ${contentAdvice.removeAllPins}`)
+      throw new PinsError(
+        'COPIES_INVALID',
+        advise`${pin.cid} has been changed too often; ${contentAdvice.removeAllPins}`,
+      )
 
     const withoutExpiry = active.find(({ expiresMs }) => expiresMs === undefined)
     const predecessor = withoutExpiry ?? active[0]!

@@ -4,6 +4,7 @@
 // servers that start together get one layout.
 
 import * as quorumAdvice from '../../advice/quorum.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { Membership, Table } from '../../core/ports.ts'
 import { count, message } from '../../core/shapes.ts'
 import { invalid, RecordsError } from './errors.ts'
@@ -44,7 +45,7 @@ export class Formation {
   }
 
   /** What this member is waiting for, and what the user can do. Undefined if it is not waiting. */
-  get shortfall(): string | undefined {
+  get shortfall(): Sentence | undefined {
     if (!this.isWaiting) return undefined
 
     const cause =
@@ -52,7 +53,7 @@ export class Formation {
         ? 'this machine has not reached its cluster yet'
         : `this machine has met only ${this.#metCount} of the ${this.expected} members that it expects, itself included`
 
-    return `${cause}; ${quorumAdvice.meetCluster(this.#metCount)}`
+    return advise`${cause}; ${quorumAdvice.meetCluster(this.#metCount)}`
   }
 
   /** Throws QUORUM_UNAVAILABLE while this member is waiting. */

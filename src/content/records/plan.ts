@@ -2,6 +2,7 @@
 // that needs its own quorum; while records move after a ring change, earlier rings add their own groups. A *stand-in*
 // answers in place of an offline owner. Machines that are often off (*sleepers*) may own records without being voters.
 import * as memberAdvice from '../../advice/members.ts'
+import { advise } from '../../base/suggestions.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -140,7 +141,7 @@ export function tooFewOwners(level: Level, owners: number): RecordsError {
   if (owners === 0)
     return new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `no member offers any space, so nothing can be stored: ${memberAdvice.offerSpace}`,
+      advise`no member offers any space, so nothing can be stored: ${memberAdvice.offerSpace}`,
     )
 
   const members = owners === 1 ? 'one member' : `${owners} members`

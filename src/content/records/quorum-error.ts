@@ -1,6 +1,7 @@
 // Builds the error of a read or write that too few owners of a record have answered. It states the numbers and tells
 // the user what to do.
 
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { counted } from '../../core/units.ts'
 import { RecordsError } from './errors.ts'
@@ -41,7 +42,7 @@ export function quorumError(
   const maySpread = what === 'write' && answered > 0 && isStored
   const warning = maySpread ? '. The write was not undone, and may still reach the other owners' : ''
 
-  const sentence = `this ${what} ${shortfall} (the cluster has ${counted(members, 'member')}); ${advice}${warning}`
+  const sentence = advise`this ${what} ${shortfall} (the cluster has ${counted(members, 'member')}); ${advice}${warning}`
   return new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
 }
 
@@ -57,7 +58,7 @@ function adviceOn(
   silent: PeerId[],
   { level, isStrict, among }: Asked,
   what: 'read' | 'write',
-): string {
+): Sentence {
   if (isStrict || among) return absenceAdvice(deps, silent)
 
   const wait = 'wait until more are back'

@@ -4,6 +4,7 @@
 
 import * as quorumAdvice from '../../advice/quorum.ts'
 import type { Log } from '../../base/log.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { partitionCount } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -120,7 +121,7 @@ export class SilenceJudge {
 }
 
 /** A read of one key gets its own class of error, which says that the key may or may not exist. */
-function inconclusiveError({ unknown, partition }: Question, why: string): Error {
+function inconclusiveError({ unknown, partition }: Question, why: Sentence): Error {
   const ErrorClass = partition === undefined ? RecordsError : ExistenceUnknown
-  return new ErrorClass('QUORUM_UNAVAILABLE', `${unknown}: ${why}`, { retryable: true })
+  return new ErrorClass('QUORUM_UNAVAILABLE', advise`${unknown}: ${why}`, { retryable: true })
 }

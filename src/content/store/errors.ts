@@ -5,6 +5,7 @@ import { statfsSync } from 'node:fs'
 import type { CID } from 'multiformats/cid'
 import * as diskAdvice from '../../advice/disks.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { spaceOf } from './disk-space.ts'
 
 export type StoreErrorCode =
@@ -52,7 +53,7 @@ export function writeError(error: unknown, directory: string): StoreError {
   if (isDamage(error)) return catalogDamaged(directory, sentenceOf(error), error)
 
   if (isOutOfSpace(error, directory)) {
-    const why = `the disk of ${directory} is full; ${diskAdvice.freeSpace}`
+    const why = advise`the disk of ${directory} is full; ${diskAdvice.freeSpace}`
     return new StoreError('STORE_FULL', why, { retryable: true, cause: error })
   }
   return new StoreError('STORE_FAILED', `cannot write to ${directory}: ${sentenceOf(error)}`, { cause: error })
@@ -84,9 +85,9 @@ export function openError(error: unknown, path: string): StoreError {
   if (!syscall && !hasSystemErrno) return catalogDamaged(path, sentenceOf(error), error)
 
   const why = /no such device/i.test(sentenceOf(error))
-    ? `its file system has no shared memory maps, as with mergerfs. Nothing was changed: ${diskAdvice.moveHome}`
+    ? advise`its file system has no shared memory maps, as with mergerfs. Nothing was changed: ${diskAdvice.moveHome}`
     : sentenceOf(error)
-  return new StoreError('STORE_FAILED', `the catalog ${path} cannot be opened: ${why}`, { cause: error })
+  return new StoreError('STORE_FAILED', advise`the catalog ${path} cannot be opened: ${why}`, { cause: error })
 }
 
 const nearlyNothingBytes = 64 * 1024
@@ -100,7 +101,7 @@ function isFull(directory: string): boolean {
 }
 
 export function diskGone(): StoreError {
-  const why = `a disk went missing or failed while blocks were being stored on it; ${diskAdvice.seeStates}, and try again`
+  const why = advise`a disk went missing or failed while blocks were being stored on it; ${diskAdvice.seeStates}, and try again`
   return new StoreError('STORE_FAILED', why, { retryable: true })
 }
 

@@ -2,6 +2,7 @@
 // Holders enforce locks independently, to protect against machines that do not follow these rules.
 import * as historyAdvice from '../../advice/history.ts'
 import { dayMs } from '../../base/quantities.ts'
+import { advise } from '../../base/suggestions.ts'
 import { FoldersError } from '../errors.ts'
 import type { BucketSettings, Retention } from './formats.ts'
 import type { Annotated } from './key-versions.ts'
@@ -141,6 +142,6 @@ function requirePeriod(periodMs: number, { maxMs }: LockContext): void {
   const days = Math.floor(maxMs / dayMs)
   throw new FoldersError(
     'LOCK_INVALID',
-    `this machine accepts locks of at most ${days} days; ${historyAdvice.raiseLockLimit}`,
+    advise`this machine accepts locks of at most ${days} days; ${historyAdvice.raiseLockLimit}`,
   )
 }

@@ -5,6 +5,7 @@
 import * as quorumAdvice from '../../advice/quorum.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import type { Found } from '../../content/records/types.ts'
 import { readPolicyOf } from '../objects/read-policy.ts'
@@ -51,7 +52,7 @@ export class MinorityReads {
         if (consistency) return consistency
       }
 
-      const why = `${sentenceOf(error)}. ${quorumAdvice.allowMinorityReads(this.#folder.options.name)}`
+      const why = advise`${sentenceOf(error)}. ${quorumAdvice.allowMinorityReads(this.#folder.options.name)}`
       throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
     }
   }

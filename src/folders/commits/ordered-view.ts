@@ -9,6 +9,7 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import { advise } from '../../base/suggestions.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -154,7 +155,7 @@ export class OrderedView {
     const away = holders.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'alive')
     if (!probed.isComplete || away.length > 0) {
       const advice = this.#deps.records.votes.advise([...away.map(({ peer }) => peer), ...probed.silent])
-      throw new RecordsError('QUORUM_UNAVAILABLE', `no online machine has the folder's last commit; ${advice}`, {
+      throw new RecordsError('QUORUM_UNAVAILABLE', advise`no online machine has the folder's last commit; ${advice}`, {
         retryable: true,
       })
     }

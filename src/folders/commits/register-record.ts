@@ -3,6 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found, PutOptions } from '../../content/records/types.ts'
@@ -29,7 +30,7 @@ export async function readRegister(deps: RegisterDeps, id: string, { signal }: A
   if (found.stale) {
     const { votes } = deps.records
     const reason = found.refusal ?? votes.advise(votes.status().absent)
-    throw new RecordsError('QUORUM_UNAVAILABLE', `the folder's latest state cannot be confirmed: ${reason}`, {
+    throw new RecordsError('QUORUM_UNAVAILABLE', advise`the folder's latest state cannot be confirmed: ${reason}`, {
       retryable: true,
     })
   }

@@ -6,6 +6,7 @@ import { abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
@@ -97,7 +98,7 @@ export class RegisterWriter {
       await sleep(clock, commitTimes.settleMs / 5, signal)
     }
 
-    const why = `this write timed out waiting for earlier writes to the folder to get enough copies; ${folderAdvice.seeStatus}`
+    const why = advise`this write timed out waiting for earlier writes to the folder to get enough copies; ${folderAdvice.seeStatus}`
     throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
   }
 

@@ -5,6 +5,7 @@ import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -165,14 +166,17 @@ export async function stageAt(
 
 function shortage(
   { count, refusals, failures }: { count: number; refusals: string[]; failures: string[] },
-  absenceAdvice: string,
+  absenceAdvice: Sentence,
 ): Error {
   const machines = count === 1 ? 'machine' : 'machines'
   const needs = `a write must be stored on ${count} ${machines}`
   if (refusals[0])
-    return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${historyAdvice.purgeBucket}`)
+    return new PinsError(
+      'NO_ROOM',
+      advise`${needs}, and too few have room: ${refusals[0]}; ${historyAdvice.purgeBucket}`,
+    )
 
   const detail = failures[0] ? `: ${failures[0]}` : ''
-  const why = `${needs}, and too few machines that offer storage can be reached${detail}; ${absenceAdvice}`
+  const why = advise`${needs}, and too few machines that offer storage can be reached${detail}; ${absenceAdvice}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
 }

@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import * as syncAdvice from '../../advice/sync.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { FoldersError } from '../errors.ts'
 import type { SharedRuleFile } from '../types.ts'
@@ -42,7 +43,7 @@ export function rulesInForce({ path, local, shared, synced }: RuleFileVersions):
     if (isAboutToBeReplaced) return rules
 
     const why = `the rules in '${shared.name}' from ${shared.machine} cannot be read: ${sentenceOf(error)}`
-    throw new FoldersError('FOLDER_PAUSED', `${why} (${syncAdvice.whereToFixRules})`)
+    throw new FoldersError('FOLDER_PAUSED', advise`${why} (${syncAdvice.whereToFixRules})`)
   }
   return rules
 }

@@ -2,6 +2,7 @@
 // and that list has arrived here. Before then a file can be read, but a directory or a missing path proves nothing.
 import * as folderAdvice from '../../advice/folders.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { advise } from '../../base/suggestions.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
@@ -108,7 +109,7 @@ export class Completeness extends WakeableWorker {
 
       const waitedMs = clock.monotonicMs() - sinceMs
       if (!gap.isWorthWaiting || waitedMs >= folderLimits.firstScanMs)
-        return new FoldersError('FOLDER_INCOMPLETE', `${gap.why}; ${folderAdvice.awaitScan}`, { retryable: true })
+        return new FoldersError('FOLDER_INCOMPLETE', advise`${gap.why}; ${folderAdvice.awaitScan}`, { retryable: true })
 
       // The longer the wait has lasted, the less often it polls.
       await sleep(clock, Math.max(times.folderDiskPollMs, waitedMs / 4), signal)

@@ -1,6 +1,7 @@
 // Implementations of `FolderDisk` that do nothing: one for a folder without a local directory, and one for a paused
 // folder.
 import * as syncAdvice from '../../advice/sync.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { FoldersError } from '../errors.ts'
 import type { DiskStatus, FolderDisk } from '../types.ts'
 
@@ -15,16 +16,16 @@ export const noDisk: FolderDisk = {
 }
 
 /** Other machines show this reason too. */
-const pausedReason = `it was paused on request; ${syncAdvice.resume}`
+const pausedReason = advise`it was paused on request; ${syncAdvice.resume}`
 
 /** Wraps a disk so that it has no workers and refuses scans. The caller still owns `disk` and disposes of it. */
-export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {
+export function pausedDisk(disk: FolderDisk, why: Sentence = pausedReason): FolderDisk {
   const refuse = (): Promise<never> => Promise.reject(new FoldersError('FOLDER_PAUSED', why))
   return {
     ...noDisk,
     status: () => {
       const { extraBytes, referencedBytes } = disk.status()
-      return { ...idle, state: 'paused', why, extraBytes, referencedBytes }
+      return { ...idle, state: 'paused', why: String(why), extraBytes, referencedBytes }
     },
     scan: refuse,
     accept: refuse,

@@ -2,6 +2,7 @@
 // them, and matches them to the folder's names.
 
 import * as syncAdvice from '../../advice/sync.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { limits } from '../../core/limits.ts'
 import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
@@ -16,7 +17,7 @@ import type { Directory } from '../map/types.ts'
 export function parseSelection(subpaths: readonly string[]): string[] | undefined {
   if (!Array.isArray(subpaths) || subpaths.some((subpath) => typeof subpath !== 'string'))
     throw refusal('the selection must be a list of paths')
-  if (subpaths.length === 0) throw refusal(`select at least one path; ${syncAdvice.closeInstead}`)
+  if (subpaths.length === 0) throw refusal(advise`select at least one path; ${syncAdvice.closeInstead}`)
 
   const paths = new Set(subpaths.map(parseSubpath))
   if (paths.has('')) return undefined
@@ -48,7 +49,7 @@ function parentsOf(path: string): string[] {
   return Array.from(path.matchAll(/\//g), ({ index }) => path.slice(0, index))
 }
 
-function refusal(why: string): FoldersError {
+function refusal(why: Sentence): FoldersError {
   return new FoldersError('SELECTION_INVALID', why)
 }
 

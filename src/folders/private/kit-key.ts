@@ -5,6 +5,7 @@ import { base32 } from 'multiformats/bases/base32'
 import { option } from '../../advice/option.ts'
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import { sameBytes } from '../../base/bytes.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { kitIdBytes } from '../../network/rights/kits.ts'
 import { FoldersError } from '../errors.ts'
 import { compactOf, groupsOf, hashOf, lettersOf, secretBytes } from './recovery-key.ts'
@@ -76,7 +77,7 @@ export function parseKitKey(typed: string): KitKey {
     )
   if (!addressBytes)
     throw invalid(
-      `this key is mistyped or incomplete after its dot, where the addresses are; correct that part, or leave it out and give ${option('from')}`,
+      advise`this key is mistyped or incomplete after its dot, where the addresses are; correct that part, or leave it out and give ${option('from')}`,
     )
 
   const id = base32.baseEncode(body.subarray(secretBytes))
@@ -90,8 +91,10 @@ function splitKey(typed: string): { secretPart: string; addressPart: string } {
 
   if (beforeDot === undefined) {
     if (compact.includes('potluckkey'))
-      throw invalid(`this is the recovery key of one folder; ${recoveryAdvice.useFolderKey}`)
-    throw invalid(`this is not the key of a kit: such a key starts with '${prefix}', and ${recoveryAdvice.printKitKey}`)
+      throw invalid(advise`this is the recovery key of one folder; ${recoveryAdvice.useFolderKey}`)
+    throw invalid(
+      advise`this is not the key of a kit: such a key starts with '${prefix}', and ${recoveryAdvice.printKitKey}`,
+    )
   }
   if (afterDot !== '') return { secretPart: beforeDot, addressPart: afterDot }
 
@@ -99,7 +102,7 @@ function splitKey(typed: string): { secretPart: string; addressPart: string } {
   return { secretPart: beforeDot.slice(0, firstCharacters), addressPart: beforeDot.slice(firstCharacters) }
 }
 
-function invalid(why: string): FoldersError {
+function invalid(why: Sentence): FoldersError {
   return new FoldersError('RECOVERY_KEY_INVALID', why)
 }
 

@@ -9,6 +9,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { option } from '../../advice/option.ts'
+import { advise } from '../../base/suggestions.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { plainCid } from '../../core/sealed.ts'
 import { lastDateMs } from '../../core/units.ts'
@@ -104,9 +105,9 @@ export class RecoveredStates {
     const [first, last] = [all[0], all.at(-1)].map((ms) => new Date(ms ?? 0).toISOString())
     const why =
       all.length > 0
-        ? `choose one of that machine's locked states with ${option('atMs', '--at')}, from ${first} to ${last}`
+        ? advise`choose one of that machine's locked states with ${option('atMs', '--at')}, from ${first} to ${last}`
         : 'that machine has no locked state of the folder'
-    return new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${why}`)
+    return new FoldersError('RECOVERY_INCOMPLETE', advise`nothing was recovered: ${why}`)
   }
 
   /** The states at those `roots` whose whole map is in the store. File contents and snapshots are not checked. */

@@ -3,6 +3,7 @@
 import { base32 } from 'multiformats/bases/base32'
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import { sameBytes } from '../../base/bytes.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { sha256 } from '../../core/block.ts'
 import type { Signer } from '../../core/ports.ts'
 import { FoldersError } from '../errors.ts'
@@ -61,14 +62,14 @@ export function lettersOf(text: string): string {
 
 /** Accepts any case, spaces and dashes, and the digits that look like letters. Throws RECOVERY_KEY_INVALID. */
 export function parseRecoveryKey(typed: string): RecoveryKey {
-  const invalid = (why: string): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
+  const invalid = (why: Sentence): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
   const compact = compactOf(typed, charactersMax)
   const text = /potluckkey[1l](.*)/.exec(compact)?.[1]
   if (text === undefined && compact.includes('potluckkit'))
-    throw invalid(`this is the key of a recovery kit; ${recoveryAdvice.useKitKey}`)
+    throw invalid(advise`this is the key of a recovery kit; ${recoveryAdvice.useKitKey}`)
   if (text === undefined)
     throw invalid(
-      `this is not a recovery key: a recovery key starts with '${prefix}', and ${recoveryAdvice.printFolderKey}`,
+      advise`this is not a recovery key: a recovery key starts with '${prefix}', and ${recoveryAdvice.printFolderKey}`,
     )
 
   const letters = lettersOf(text)

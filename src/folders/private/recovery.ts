@@ -8,6 +8,7 @@ import type { CID } from 'multiformats/cid'
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
+import { advise } from '../../base/suggestions.ts'
 import type { KeyRing } from '../../network/rights/keys.ts'
 import { decodeStatement, folderIdOf } from '../../network/rights/statement.ts'
 import { FoldersError, invalid } from '../errors.ts'
@@ -36,7 +37,7 @@ export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing)
   const first = await next()
   if (first.kind === 'refused') {
     const why = first.isRevoked
-      ? `the machine that printed this recovery key was revoked, so the key is revoked too. ${recoveryAdvice.rescueLocked}`
+      ? advise`the machine that printed this recovery key was revoked, so the key is revoked too. ${recoveryAdvice.rescueLocked}`
       : 'that machine holds no folder for this recovery key; try the address of another machine that stores the folder'
     throw new FoldersError('RECOVERY_REFUSED', why)
   }

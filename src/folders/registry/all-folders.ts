@@ -6,6 +6,7 @@
 import type { CID } from 'multiformats/cid'
 import { option } from '../../advice/option.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import { requireName } from '../../content/records/names.ts'
 import { acceptPartial, type Concluded, joinReads, mapRead, requireConclusive } from '../../core/inconclusive.ts'
@@ -280,7 +281,7 @@ export class AllFolders implements AsyncDisposable {
     if (exists)
       throw new FoldersError(
         'FOLDER_EXISTS',
-        `the folder '${name}' exists already; choose another name with ${option('name')}`,
+        advise`the folder '${name}' exists already; choose another name with ${option('name')}`,
       )
 
     // Plain folders are checked against each other by `Folders`, whose errors give better advice.

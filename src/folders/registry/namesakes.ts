@@ -1,6 +1,7 @@
 // Folders that have the same name. Only readers know a private folder's name, so the cluster cannot keep it unique, and
 // each folder also has an ID that users can type. Pure.
 import * as folderAdvice from '../../advice/folders.ts'
+import { advise } from '../../base/suggestions.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { FoldersError } from '../errors.ts'
 
@@ -39,6 +40,6 @@ export function takenByNamesake(name: string, { id, path }: Namesake): FoldersEr
   const where = path === undefined ? '' : ` at ${path}`
   return new FoldersError(
     'FOLDER_EXISTS',
-    `several folders are called '${name}', and ${typedIdOf(id)} is open here${where}. ${advice}`,
+    advise`several folders are called '${name}', and ${typedIdOf(id)} is open here${where}. ${advice}`,
   )
 }

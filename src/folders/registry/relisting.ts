@@ -3,6 +3,7 @@
 // answered.
 import * as folderAdvice from '../../advice/folders.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
 import { FoldersError } from '../errors.ts'
 import type { Definition } from './definitions.ts'
@@ -42,7 +43,7 @@ export class Relisting {
       if (!isWaiting())
         throw new FoldersError(
           'FOLDER_PAUSED',
-          `the folder was not removed: it has just been added to the cluster, and may have a new name; ${folderAdvice.seeList}`,
+          advise`the folder was not removed: it has just been added to the cluster, and may have a new name; ${folderAdvice.seeList}`,
         )
       await table.write([relisted(name.normalize('NFC'))])
       return true

@@ -1,5 +1,6 @@
 // The labels of snapshots: which ones a user may give, and how snapshots with the same label are told apart. Pure.
 import * as historyAdvice from '../../advice/history.ts'
+import { advise } from '../../base/suggestions.ts'
 import { FoldersError } from '../errors.ts'
 import { isLabel } from '../map/encoding.ts'
 import { compareTexts } from '../map/entries.ts'
@@ -84,5 +85,5 @@ export function findListed<T extends Listed>(all: readonly T[], typed: string): 
       'SNAPSHOT_INVALID',
       `several machines took a snapshot '${name}'; choose one: ${namesakes.join(', ')}`,
     )
-  throw new FoldersError('SNAPSHOT_UNKNOWN', `there is no snapshot '${name}'; ${historyAdvice.listSnapshots}`)
+  throw new FoldersError('SNAPSHOT_UNKNOWN', advise`there is no snapshot '${name}'; ${historyAdvice.listSnapshots}`)
 }

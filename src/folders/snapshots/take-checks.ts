@@ -2,6 +2,7 @@
 // could be restored from it.
 import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { counted, describeDuration } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
 import { snapshotsOf } from '../map/snapshots.ts'
@@ -36,7 +37,7 @@ export function requireLockable(deps: SnapshotsDeps, untilMs: number): void {
   if (forMs > maxMs)
     throw new FoldersError(
       'LOCK_INVALID',
-      `this machine accepts locks of at most ${describeDuration(maxMs)}; ${historyAdvice.raiseLockLimit}`,
+      advise`this machine accepts locks of at most ${describeDuration(maxMs)}; ${historyAdvice.raiseLockLimit}`,
     )
 }
 

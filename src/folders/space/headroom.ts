@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
+import { advise } from '../../base/suggestions.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { type DiskSpace, reserveOf, spareOf } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
@@ -42,7 +43,7 @@ function diskFull(space: DiskSpace): FilesError {
   const why =
     space.reserveBytes === undefined
       ? `the disk with potluck's home directory is full, apart from a reserve of ${formatSize(reserveOf(space))}`
-      : `the peer's disks are full or missing; ${diskAdvice.seeStates}`
+      : advise`the peer's disks are full or missing; ${diskAdvice.seeStates}`
   return new FilesError('DISK_FULL', why)
 }
 

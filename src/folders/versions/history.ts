@@ -3,6 +3,7 @@
 
 import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { isReleasableMode, sources } from '../../content/pins/retention.ts'
 import { historyWithBucket } from '../bucket/past.ts'
 import { FoldersError } from '../errors.ts'
@@ -74,7 +75,7 @@ export class FolderHistory {
       if (isInForce(lock, now))
         throw new FoldersError(
           'LOCKED',
-          `the folder '${name}' has data that is locked ${untilText(lock)}; ${historyAdvice.seeLocks}`,
+          advise`the folder '${name}' has data that is locked ${untilText(lock)}; ${historyAdvice.seeLocks}`,
         )
     }
 

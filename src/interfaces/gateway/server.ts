@@ -11,6 +11,7 @@ import { option } from '../../advice/option.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
+import type { Sentence } from '../../base/suggestions.ts'
 import { times } from '../../core/times.ts'
 import type { Listen, Listening } from '../../peer/links/home-listener.ts'
 import type { Drain } from '../http/drain.ts'
@@ -49,7 +50,7 @@ export type GatewayDeps = AnswerDeps & { clock: Clock; drain?: Drain } & (LinkPa
 export interface GatewayOptions extends AnswerOptions {
   port: number
   /** What error messages call this listener, and how its address is changed. */
-  naming?: { what: string; flag: string }
+  naming?: { what: string; flag: Sentence }
 }
 
 /** Stops browsers from sniffing, which could make them treat a file as active content. */

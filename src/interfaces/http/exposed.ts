@@ -7,6 +7,7 @@ import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { type Worker, WorkerLoop } from '../../base/worker.ts'
 import { type Certificate, readCertificate } from '../../peer/home/certificate.ts'
 import type { Config } from '../../peer/home/config.ts'
@@ -39,7 +40,7 @@ export interface ExposedOptions {
   address: string
   /** The protocol's name and the flag that sets its address, for messages: for example `S3` and `--s3`. */
   what: string
-  flag: string
+  flag: Sentence
   settings: Pick<Config, 'tls.cert' | 'tls.key' | 'insecure'>
   /** The limit for a request's URL and headers, if Node.js's own is too low. */
   headerBytesMax?: number
@@ -64,7 +65,7 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
   if (!tls && !settings.insecure && !isLoopback)
     throw new NodeError(
       'CONFIG_INVALID',
-      `${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with ${option('insecure')}`,
+      advise`${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with ${option('insecure')}`,
     )
 
   const serverOptions = options.headerBytesMax ? { maxHeaderSize: options.headerBytesMax } : {}

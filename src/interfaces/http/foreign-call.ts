@@ -1,5 +1,6 @@
 // An authenticated request to Kubo's RPC or the Pinning Service API, and the helpers that both adapters share.
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Sentence } from '../../base/suggestions.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { RpcContext } from '../../peer/kubo/paths.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
@@ -18,7 +19,7 @@ export interface Protocol {
   fail(request: IncomingMessage, response: ServerResponse, error: unknown): void
 }
 
-export function invalid(why: string): NodeError {
+export function invalid(why: Sentence): NodeError {
   return new NodeError('REQUEST_INVALID', why)
 }
 

@@ -3,6 +3,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { systemClock } from '../../base/clock.ts'
+import type { Sentence } from '../../base/suggestions.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Caller } from '../../peer/kubo/deps.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
@@ -40,7 +41,7 @@ export class ForeignProtocols {
    * Authenticates and answers a request. If its Host or Origin was not accepted, `refusal` gives the reason, and the
    * request fails with ACCESS_DENIED. `url` may contain a secret, so never put it in a log or a response.
    */
-  async serve(request: IncomingMessage, response: ServerResponse, url: string, refusal?: string): Promise<void> {
+  async serve(request: IncomingMessage, response: ServerResponse, url: string, refusal?: Sentence): Promise<void> {
     const gone = new AbortController()
     response.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the caller went away')))
 

@@ -3,6 +3,7 @@
 // loopback must be configured. Pure.
 import type { IncomingHttpHeaders } from 'node:http'
 import * as commands from '../../advice/commands.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { WebConfig } from '../../peer/home/config-web.ts'
 
 export type HostSettings = Pick<WebConfig, 'page.origins' | 'links.url'>
@@ -11,7 +12,7 @@ export type HostSettings = Pick<WebConfig, 'page.origins' | 'links.url'>
  * How a request arrived. `local`: at a loopback name, directly or through a forwarded port. `proxy`: at a host in
  * `page.origins`. `links`: at a host that serves only links.
  */
-export type Entrance = { kind: 'local' | 'proxy' | 'links'; refusal?: never } | { kind: 'refused'; refusal: string }
+export type Entrance = { kind: 'local' | 'proxy' | 'links'; refusal?: never } | { kind: 'refused'; refusal: Sentence }
 
 const loopbackHost = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
 /** Browsers resolve `links.localhost` to loopback, which gives links an origin of their own on a forwarded port. */
@@ -61,7 +62,7 @@ export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings)
   if (isLinksHost) return { kind: 'links' }
 
   return refused(
-    `this API answers to loopback names only, unless '${commands.configPageOrigins('URL')}' names the address of a reverse proxy`,
+    advise`this API answers to loopback names only, unless '${commands.configPageOrigins('URL')}' names the address of a reverse proxy`,
   )
 }
 
@@ -69,7 +70,7 @@ const otherSite = 'this API does not answer other web sites'
 const hostReplaced =
   "the reverse proxy must pass on the browser's Host header, and the proxy's URL must be in page.origins"
 
-const refused = (refusal: string): Entrance => ({ kind: 'refused', refusal })
+const refused = (refusal: Sentence): Entrance => ({ kind: 'refused', refusal })
 
 function hasHost(url: string, host: string): boolean {
   const { host: usual, hostname, port, protocol } = new URL(url)

@@ -4,6 +4,7 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, Server } from 'node:http'
 import type { FastifyServerOptions } from 'fastify'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 
 /** Stops Fastify from loading its two schema compilers, about a hundred modules. None of our routes uses them. */
@@ -18,7 +19,7 @@ function unneeded(): never {
 /** Returns the bound port. Throws API_FAILED, naming the server (`what`) and the `flag` that sets its address. */
 export async function listen(
   app: { server: Server; listen(where: { host: string; port: number }): Promise<unknown> },
-  { host, port, what, flag }: { host: string; port: number; what: string; flag: string },
+  { host, port, what, flag }: { host: string; port: number; what: string; flag: Sentence },
 ): Promise<number> {
   try {
     await app.listen({ host: host.replace(/^\[|\]$/g, ''), port })
@@ -26,7 +27,7 @@ export async function listen(
     const why = codeOf(error) === 'EADDRINUSE' ? `port ${port} is in use` : sentenceOf(error)
     throw new NodeError(
       'API_FAILED',
-      `${what} cannot listen on ${host}:${port}: ${why}; choose another with ${flag} HOST:PORT`,
+      advise`${what} cannot listen on ${host}:${port}: ${why}; choose another with ${flag} HOST:PORT`,
     )
   }
 

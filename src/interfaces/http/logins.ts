@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as commands from '../../advice/commands.ts'
 import { codeOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { type Grant, idOf } from '../../peer/access-keys/record.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Caller, RpcDeps } from '../../peer/kubo/deps.ts'
@@ -26,7 +27,7 @@ export class Logins {
     if (!secret)
       throw new NodeError(
         'TOKEN_INVALID',
-        `send the secret of an access key as a bearer token; '${commands.keyCreate()}' makes one`,
+        advise`send the secret of an access key as a bearer token; '${commands.keyCreate()}' makes one`,
       )
 
     if (this.#token && hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))

@@ -6,6 +6,7 @@ import { extname } from 'node:path'
 import type { FastifyInstance } from 'fastify'
 import * as commands from '../../advice/commands.ts'
 import { codeOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { PageLinks } from '../../peer/operations/page-links.ts'
 import { sendText } from './compress.ts'
@@ -73,7 +74,7 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
     if (typeof key !== 'string' || !links.use(key))
       throw new NodeError(
         'TOKEN_INVALID',
-        `this link was used before, or is too old: '${commands.ui()}' makes a new one`,
+        advise`this link was used before, or is too old: '${commands.ui()}' makes a new one`,
       )
 
     const { cookie, pass } = sessions.begin(request.headers)

@@ -1,6 +1,7 @@
 // The messages for a fetch that is waiting or gives up: which providers were asked and with what result.
 import type { CID } from 'multiformats/cid'
 import * as networkAdvice from '../../advice/network.ts'
+import { advise } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { counted, formatTime } from '../../core/units.ts'
 import { ExchangeError } from './errors.ts'
@@ -24,7 +25,7 @@ export interface FetchFailure {
 
 export function noProvidersError(failure: FetchFailure): ExchangeError {
   const { cid } = failure
-  const message = `no reachable peer supplied ${cid}: ${providerOutcomes(failure)}. ${networkAdvice.checkProvider}`
+  const message = advise`no reachable peer supplied ${cid}: ${providerOutcomes(failure)}. ${networkAdvice.checkProvider}`
   return new ExchangeError('NO_PROVIDERS', message, { retryable: true })
 }
 

@@ -8,6 +8,7 @@ import * as memberAdvice from '../../advice/members.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { advise } from '../../base/suggestions.ts'
 import { type Claim, type View, viewKey } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Signer, Table } from '../../core/ports.ts'
@@ -248,12 +249,15 @@ export class MemberList {
   async forget(peer: PeerId): Promise<void> {
     const { signer, table, admissions } = this.#deps
     if (peer === signer.self)
-      throw new MembersError('FORGET_SELF', `a member cannot forget itself: ${memberAdvice.leaveOrForgetElsewhere}`)
+      throw new MembersError(
+        'FORGET_SELF',
+        advise`a member cannot forget itself: ${memberAdvice.leaveOrForgetElsewhere}`,
+      )
     if (this.isForgotten(peer)) return
 
     const isKnown = this.#entries.has(peer) || admissions?.standingOf(peer)
     if (!isKnown)
-      throw new MembersError('MEMBER_UNKNOWN', `${peer} is not a member of this cluster; ${memberAdvice.list}`)
+      throw new MembersError('MEMBER_UNKNOWN', advise`${peer} is not a member of this cluster; ${memberAdvice.list}`)
 
     if (admissions?.hasRoles) return await admissions.assign(peer, 'forgotten')
 

@@ -1,6 +1,7 @@
 // Turns the errors of a failed dial or listen into messages that give the user the cause and what to do.
 import { option } from '../../advice/option.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { NetError } from './errors.ts'
 
 const untrusted = 'its TLS certificate is from an unknown authority; NODE_EXTRA_CA_CERTS can name one of your own'
@@ -109,7 +110,7 @@ export function listenFailure(error: unknown, listen: string[]): NetError {
   if (port !== undefined)
     return new NetError(
       'PORT_IN_USE',
-      `port ${port} is in use by another program; stop that one, or listen elsewhere (${option('listen')} /ip4/0.0.0.0/tcp/0 takes a free port)`,
+      advise`port ${port} is in use by another program; stop that one, or listen elsewhere (${option('listen')} /ip4/0.0.0.0/tcp/0 takes a free port)`,
       { retryable: true, cause: error },
     )
 

@@ -10,6 +10,7 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
+import { advise } from '../../base/suggestions.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Channel, Connected, HandlerOptions, Network } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -262,7 +263,7 @@ export class Libp2pNetwork implements Network {
 
 function dialedSelf(address: string, { isCopy }: { isCopy: boolean }): NetError {
   const problem = isCopy
-    ? `answers as this peer itself: a copy of this peer's home directory is in use there; ${networkAdvice.seeDoctor}`
+    ? advise`answers as this peer itself: a copy of this peer's home directory is in use there; ${networkAdvice.seeDoctor}`
     : 'is the address of this peer itself'
-  return new NetError('DIAL_FAILED', `${address} ${problem}`)
+  return new NetError('DIAL_FAILED', advise`${address} ${problem}`)
 }

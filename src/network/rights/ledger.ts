@@ -8,6 +8,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { chunksOf } from '../../base/parallel.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import { CoreError } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -224,7 +225,7 @@ export class Ledger implements Rights {
       if (!isSigned(this.#deps.signer, statement)) return { kind: 'refused', reason: 'its author has not signed it' }
 
       const refusal = this.#tryAdd(graph, statement, from)
-      if (refusal) return { kind: 'refused', reason: refusals[refusal] }
+      if (refusal) return { kind: 'refused', reason: String(refusals[refusal]) }
 
       return { kind: 'added', statement }
     } catch (error) {
@@ -265,16 +266,16 @@ export class Ledger implements Rights {
   }
 }
 
-const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
-  'no admin': `only an admin can change roles; ${memberAdvice.findAdmins}`,
-  'last admin': `this is the last admin; ${memberAdvice.addAdminFirst}`,
+const refusals: Record<Refusal | 'unknown parent' | 'too many', Sentence> = {
+  'no admin': advise`only an admin can change roles; ${memberAdvice.findAdmins}`,
+  'last admin': advise`this is the last admin; ${memberAdvice.addAdminFirst}`,
   forgotten: 'that machine was forgotten, and can join again only with a new invite',
   'no member': 'only an admin or a member can read or share a private folder',
   'no writer': 'only a machine that can write to this private folder can change who reads it',
-  'last writer': `this is the last machine that can write to the folder; ${folderAdvice.grantFirst}`,
+  'last writer': advise`this is the last machine that can write to the folder; ${folderAdvice.grantFirst}`,
   outranked: "only an admin can reduce an admin's access to a folder",
   'no kit': 'there is no such recovery kit',
-  'no maker': `only an admin or the machine that made a recovery kit can revoke it; ${memberAdvice.findAdmins}`,
+  'no maker': advise`only an admin or the machine that made a recovery kit can revoke it; ${memberAdvice.findAdmins}`,
   'unknown parent': 'this change to access rights depends on an earlier change that this machine has not received',
   'too many': 'this machine or its cluster has reached its limit of changes to roles and access rights',
 }

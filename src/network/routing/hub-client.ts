@@ -8,6 +8,7 @@ import { type Abortable, linkedController } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
 import type { HttpAnswer, HttpGet } from '../../base/outgoing.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { isBusyStatus, retryAfterMs } from '../../core/retry-after.ts'
 import { RoutingError } from './errors.ts'
@@ -103,7 +104,7 @@ async function textOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {
 function refusal({ status, headers }: HttpAnswer, nowMs: number): RoutingError {
   if (status === 401 || status === 403)
     return hubFailed(
-      `refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and ${inviteAdvice.neededByHub}`,
+      advise`refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and ${inviteAdvice.neededByHub}`,
     )
 
   // Without Retry-After, a 503 usually comes from a proxy whose server is down.
@@ -122,6 +123,6 @@ function refusal({ status, headers }: HttpAnswer, nowMs: number): RoutingError {
   return garbage(`it answers with status ${status}`)
 }
 
-function hubFailed(sentence: string): RoutingError {
+function hubFailed(sentence: Sentence): RoutingError {
   return new RoutingError('HUB_FAILED', sentence, { retryable: true })
 }

@@ -5,6 +5,7 @@
 import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
@@ -23,7 +24,7 @@ export async function presentFolders(folders: AllFolders, options: Abortable): P
   if (all.length === 0) return unlimited
   if (all.length > keyLimits.foldersMax)
     throw invalid(
-      `a device can use at most ${keyLimits.foldersMax} folders; choose them with ${option('folders', '--folder')}`,
+      advise`a device can use at most ${keyLimits.foldersMax} folders; choose them with ${option('folders', '--folder')}`,
     )
 
   return { folders: all.map(({ name }) => name), plainIds: all.flatMap(({ ids }) => ids) }
@@ -64,7 +65,10 @@ export async function foldersNamed(
 }
 
 function unknownFolder(name: string): FoldersError {
-  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; '${commands.folderCreate()}' makes one`)
+  return new FoldersError(
+    'FOLDER_UNKNOWN',
+    advise`there is no folder '${name}'; '${commands.folderCreate()}' makes one`,
+  )
 }
 
 /**

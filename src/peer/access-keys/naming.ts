@@ -2,10 +2,11 @@
 // access-keys.ts stores them.
 import * as commands from '../../advice/commands.ts'
 import type { Random } from '../../base/random.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { NodeError } from '../home/errors.ts'
 import { type Known, keyLimits, type StoredKey } from './record.ts'
 
-export const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+export const invalid = (why: Sentence): NodeError => new NodeError('REQUEST_INVALID', why)
 
 export function kindOf(
   flags: Record<'readOnly' | 'appendOnly' | 'admin', boolean>,
@@ -52,7 +53,7 @@ export function publishingFieldsOf(
 
 export function named<Key extends Known>(all: readonly Key[], name: string): Key {
   const found = all.filter(({ id, key }) => id === name || key.name === name)
-  if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; '${commands.keyLs()}' shows all`)
+  if (!found[0]) throw new NodeError('KEY_UNKNOWN', advise`there is no key '${name}'; '${commands.keyLs()}' shows all`)
   if (found.length > 1)
     throw invalid(`several keys are called '${name}'; give one of the IDs ${found.map(({ id }) => id).join(', ')}`)
 
@@ -61,7 +62,7 @@ export function named<Key extends Known>(all: readonly Key[], name: string): Key
 
 export function requireRoom(names: readonly string[], name: string): void {
   if (names.includes(name))
-    throw new NodeError('KEY_EXISTS', `there is a key '${name}' already; '${commands.keyRm()}' removes it`)
+    throw new NodeError('KEY_EXISTS', advise`there is a key '${name}' already; '${commands.keyRm()}' removes it`)
   if (names.length >= keyLimits.keysMax) throw invalid(`a cluster can have at most ${keyLimits.keysMax} keys`)
 }
 

@@ -11,6 +11,7 @@ import type { CheckResult } from '../../api/peer.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { keepFirstError } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { makeFolders } from '../../content/files/system/make-folders.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
@@ -49,7 +50,7 @@ export class Autostart {
     const service = await this.#finder.installedOrDefault()
     if (service) return service
 
-    const why = `neither systemd nor launchd runs here: add '${commands.start()}' to the startup programs of this machine yourself`
+    const why = advise`neither systemd nor launchd runs here: add '${commands.start()}' to the startup programs of this machine yourself`
     throw new NodeError('SERVICE_FAILED', why)
   }
 
@@ -84,7 +85,7 @@ export class Autostart {
 
     throw new NodeError(
       'REQUEST_INVALID',
-      `there is no service ${service.name} (${service.file}); '${this.#installCommand}' installs it`,
+      advise`there is no service ${service.name} (${service.file}); '${this.#installCommand}' installs it`,
     )
   }
 
@@ -161,7 +162,7 @@ export class Autostart {
     }
   }
 
-  get #installCommand(): string {
+  get #installCommand(): Sentence {
     return commands.inHome(this.#home.path, commands.serviceInstall())
   }
 
@@ -205,16 +206,16 @@ export class Autostart {
     if (isSystemWide(service) && machine.uid !== 0)
       throw new NodeError(
         'SERVICE_FAILED',
-        `${service.name} is a system service: control it with 'sudo ${commands.inHome(this.#home.path, commands.service())} …'`,
+        advise`${service.name} is a system service: control it with 'sudo ${commands.inHome(this.#home.path, commands.service())} …'`,
       )
 
     const other = await this.#finder.conflictingHome(service)
     if (other === undefined) return service
 
-    const advice = `give this home directory another name, or run '${commands.inHome(other, commands.serviceRemove())}'`
+    const advice = advise`give this home directory another name, or run '${commands.inHome(other, commands.serviceRemove())}'`
     throw new NodeError(
       'SERVICE_FAILED',
-      `the service ${service.name} belongs to another home directory, ${other}; ${advice}`,
+      advise`the service ${service.name} belongs to another home directory, ${other}; ${advice}`,
     )
   }
 

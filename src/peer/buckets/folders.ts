@@ -8,6 +8,7 @@ import * as commands from '../../advice/commands.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
+import { advise } from '../../base/suggestions.ts'
 import { type ReadOptions, readFile } from '../../content/files/read/read.ts'
 import { type DiskSpace, isSameDisk, spaceFor } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
@@ -178,7 +179,7 @@ export class ServedFolders {
     if (record?.ids.includes(id) && mayRead(grant, name, record.ids)) return
 
     throw refused(
-      `this key was made for an earlier folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key for the present one`,
+      advise`this key was made for an earlier folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key for the present one`,
     )
   }
 
@@ -227,7 +228,8 @@ export class ServedFolders {
     const folder = await this.open(grant, name, 'write', { signal })
     if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
     const needsAdmin = this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id)
-    if (needsAdmin) throw refused(`an access key cannot remove this folder; an admin can run '${commands.folderRm()}'`)
+    if (needsAdmin)
+      throw refused(advise`an access key cannot remove this folder; an admin can run '${commands.folderRm()}'`)
 
     // Protect the versions for their retention period: the trash expires sooner than most such periods, and a full
     // machine empties it.

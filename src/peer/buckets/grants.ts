@@ -5,6 +5,7 @@
 // that it was made for. It can read a plain folder only if both hold.
 
 import * as commands from '../../advice/commands.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { CoreError } from '../../core/block.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { type Grant, isBoundTo } from '../access-keys/record.ts'
@@ -27,7 +28,7 @@ export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boo
 export function requireUse(grant: Grant, folder: string, use: Use, name: string): void {
   if (!covers(grant, folder))
     throw refused(
-      `this key has no access to the folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key with access`,
+      advise`this key has no access to the folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key with access`,
     )
 
   // `grant.folders` maps each folder to whether it is writable.
@@ -41,4 +42,4 @@ export function requireUse(grant: Grant, folder: string, use: Use, name: string)
 }
 
 export const onlyOverS3 = 'this key is append-only, and can write only over S3'
-export const refused = (why: string): CoreError => new CoreError('ROLE_REFUSED', why)
+export const refused = (why: Sentence): CoreError => new CoreError('ROLE_REFUSED', why)

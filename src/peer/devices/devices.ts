@@ -8,6 +8,7 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere, logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, WorkerLoop } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
@@ -127,11 +128,14 @@ export class Devices implements Worker, AsyncDisposable {
 
   #requireMayPair(validMs: number): void {
     if (!this.#openListener)
-      throw new NodeError('API_FAILED', `pairing a device needs a peer that was started with '${commands.start()}'`)
+      throw new NodeError(
+        'API_FAILED',
+        advise`pairing a device needs a peer that was started with '${commands.start()}'`,
+      )
     if (!this.#deps.config().devices)
       throw new NodeError(
         'CONFIG_INVALID',
-        `pairing is turned off; '${commands.configDevices('0.0.0.0:0')}' turns it on`,
+        advise`pairing is turned off; '${commands.configDevices('0.0.0.0:0')}' turns it on`,
       )
 
     const isInRange = Number.isFinite(validMs) && validMs > 0 && validMs <= deviceLimits.codeMaxMs

@@ -2,6 +2,7 @@
 // so the private folders and ignored files below the path stay out. The path itself is the user's choice.
 import { basename, join, relative, resolve, sep } from 'node:path'
 import { option } from '../../advice/option.ts'
+import { advise } from '../../base/suggestions.ts'
 import { type Added, type AddOptions, addPath } from '../../content/files/add/add.ts'
 import { ignoring } from '../../content/files/add/ignore.ts'
 import { describe, realPath } from '../../content/files/system/disk.ts'
@@ -39,7 +40,7 @@ export async function addLocalPath(
   if (outer && !yes)
     throw new NodeError(
       'CONFIRMATION_NEEDED',
-      `'${given}' is in the private folder '${outer.name}', and would be stored unencrypted, where all members can read it; confirm that with ${option('yes')}`,
+      advise`'${given}' is in the private folder '${outer.name}', and would be stored unencrypted, where all members can read it; confirm that with ${option('yes')}`,
     )
 
   const isDirectory = (await describe(top))?.isDirectory()

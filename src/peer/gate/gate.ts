@@ -8,6 +8,7 @@ import type { Contents } from '../../api/contents.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
+import { advise } from '../../base/suggestions.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { type Resolved as Found, resolvePath } from '../../content/files/read/resolve.ts'
 import { profileNamed } from '../../content/files/unixfs/profiles.ts'
@@ -101,7 +102,10 @@ export class SharingGate {
     const { store, folders, profile } = this.#deps
     const { path, name } = outgoing
     if (snapshot === 'never')
-      throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; '${commands.folderShare()}' makes one`)
+      throw new NodeError(
+        'REF_NOT_FOUND',
+        advise`'${path}' is not in a shared folder; '${commands.folderShare()}' makes one`,
+      )
     await requireNoMount(this.#deps, path, 'share the mounted folder or the other files separately')
 
     // A snapshot is stored unencrypted, where members can read it.
@@ -110,7 +114,7 @@ export class SharingGate {
     if (inner)
       throw new NodeError(
         'REQUEST_INVALID',
-        `'${path}' contains the private folder '${inner.options.name}', which would be stored unencrypted; choose a path inside or beside it, or use '${commands.send('PATH')}'`,
+        advise`'${path}' contains the private folder '${inner.options.name}', which would be stored unencrypted; choose a path inside or beside it, or use '${commands.send('PATH')}'`,
       )
 
     const lease = store.lease('snapshot for other people')

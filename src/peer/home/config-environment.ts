@@ -1,4 +1,6 @@
 // Settings from POTLUCK_SET_* variables. Only `potluck start` reads them, and they are never saved.
+
+import { advise } from '../../base/suggestions.ts'
 import { type Config, type ConfigKey, configKeys, parseSetting, unknownKeyAdvice } from './config.ts'
 import { NodeError } from './errors.ts'
 
@@ -20,7 +22,7 @@ export function settingsIn(env: Readonly<Record<string, string | undefined>>): P
     const key = keys.find((name) => variableOf(name) === variable)
     if (!key) {
       const advice = unknownKeyAdvice(variable.slice(prefix.length), variableOf)
-      throw new NodeError('CONFIG_INVALID', `${variable} names no setting; ${advice}`)
+      throw new NodeError('CONFIG_INVALID', advise`${variable} names no setting; ${advice}`)
     }
 
     settings[key] = parseSetting(key, value, variable)

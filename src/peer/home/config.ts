@@ -4,6 +4,7 @@
 import { hostname } from 'node:os'
 import * as commands from '../../advice/commands.ts'
 import { type LogLevel, logLevels } from '../../base/log.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { storeLimits } from '../../content/store/limits.ts'
 import { parseEditedJson } from '../../core/input/edited-json.ts'
 import { isLabel } from '../../core/input/names.ts'
@@ -453,18 +454,18 @@ function requireKnownKey(key: string, where: string): asserts key is ConfigKey {
 
   // A caller in JavaScript may pass anything as the key.
   const typed = String(key)
-  throw new NodeError('CONFIG_INVALID', `${where}: there is no key '${typed}'; ${unknownKeyAdvice(typed)}`)
+  throw new NodeError('CONFIG_INVALID', advise`${where}: there is no key '${typed}'; ${unknownKeyAdvice(typed)}`)
 }
 
 /** Suggests the keys that `typed` may stand for, written with `spell`, or else says where all keys are listed. */
-export function unknownKeyAdvice(typed: string, spell = (key: string): string => key): string {
+export function unknownKeyAdvice(typed: string, spell = (key: string): string => key): Sentence {
   const keys = Object.keys(configKeys)
   const similar = similarNames(typed, keys)
 
   // `grace` and `repair` are both parts of `repair.grace`.
   const hasPart = (key: string): boolean => similarNames(typed, key.split('.')).length > 0
   const meant = similar.length > 0 ? similar : keys.filter(hasPart)
-  if (meant.length === 0) return `'${commands.config()}' lists all settings`
+  if (meant.length === 0) return advise`'${commands.config()}' lists all settings`
 
   return `did you mean ${meant.map((key) => `'${spell(key)}'`).join(' or ')}?`
 }

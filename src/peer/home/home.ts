@@ -10,6 +10,7 @@ import { keepFirstError } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { platform } from '../../base/platform.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
+import { advise } from '../../base/suggestions.ts'
 import { decodeText } from '../../base/text-file.ts'
 import { makeFolders } from '../../content/files/system/make-folders.ts'
 import { type DiskSpace, diskSpace } from '../../content/store/disk-space.ts'
@@ -205,8 +206,10 @@ export class Home {
 
       const code = error instanceof SyntaxError ? 'CONFIG_INVALID' : 'HOME_INVALID'
       const hint =
-        codeOf(error) === 'EACCES' ? `; if its peer runs as root or another user, use sudo with ${option('home')}` : ''
-      throw new NodeError(code, `${this.at(name)} cannot be read: ${sentenceOf(error)}${hint}`, { cause: error })
+        codeOf(error) === 'EACCES'
+          ? advise`; if its peer runs as root or another user, use sudo with ${option('home')}`
+          : ''
+      throw new NodeError(code, advise`${this.at(name)} cannot be read: ${sentenceOf(error)}${hint}`, { cause: error })
     }
   }
 

@@ -1,5 +1,6 @@
 // Checks the arguments of the operations on IPNS keys, and finds the key that a user means.
 import * as commands from '../../advice/commands.ts'
+import { advise } from '../../base/suggestions.ts'
 import { acceptPartial, type Concluded, requireConclusive } from '../../core/inconclusive.ts'
 import { formatIpnsName, parseIpnsName } from '../../core/ipns-name.ts'
 import { parseRef } from '../../core/ref.ts'
@@ -53,7 +54,7 @@ export function findKey<Key extends StoredKey>(listing: Concluded<Key[]>, given:
 
   requireConclusive(listing)
   const shown = given.slice(0, ipnsLimits.labelCharactersMax)
-  throw new NodeError('KEY_UNKNOWN', `there is no IPNS key '${shown}'; '${commands.ipnsLs()}' lists them`)
+  throw new NodeError('KEY_UNKNOWN', advise`there is no IPNS key '${shown}'; '${commands.ipnsLs()}' lists them`)
 }
 
 /** Like `findKey`, among removed keys that are sorted from the last removed one. Throws KEY_UNKNOWN. */
@@ -68,7 +69,7 @@ export function findRemovedKey<Key extends StoredKey>(listing: Concluded<Key[]>,
   requireConclusive(listing)
   throw new NodeError(
     'KEY_UNKNOWN',
-    `no removed IPNS key is called '${given}'; '${commands.ipnsLsRemoved()}' lists them`,
+    advise`no removed IPNS key is called '${given}'; '${commands.ipnsLsRemoved()}' lists them`,
   )
 }
 

@@ -5,6 +5,7 @@ import type { IpnsImportOptions, IpnsKeyInfo, ipnsOperations } from '../../api/i
 import type { LongOptions, OptionsOf } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { useFallback } from '../../base/failures.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import { readAtMost } from '../../content/files/pull.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
@@ -252,10 +253,10 @@ async function firstPublic(
     if (requireConclusive(await store.mayBePublic(target, options))) return target
   }
 
-  const advice = `run '${commands.publish('REF')}' first, and give the CID that it prints`
+  const advice = advise`run '${commands.publish('REF')}' first, and give the CID that it prints`
   throw new NodeError(
     'REQUEST_INVALID',
-    `the name of a key is public, so it can point only at published content: ${advice}`,
+    advise`the name of a key is public, so it can point only at published content: ${advice}`,
   )
 }
 

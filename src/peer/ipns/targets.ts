@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
 import { formatIpnsName } from '../../core/ipns-name.ts'
@@ -30,6 +31,9 @@ export async function requireNoKeyAt(components: KeyRecords, cid: CID, options: 
   const key = await keyPointingAt(components, cid, options)
   if (!key) return
 
-  const advice = `point it elsewhere with '${commands.namePublish()}' and ${option('key')}, or run '${commands.ipnsRm(key.label)}'`
-  throw new NodeError('STILL_NAMED', `${cid} stays published, because the IPNS key '${key.label}' names it: ${advice}`)
+  const advice = advise`point it elsewhere with '${commands.namePublish()}' and ${option('key')}, or run '${commands.ipnsRm(key.label)}'`
+  throw new NodeError(
+    'STILL_NAMED',
+    advise`${cid} stays published, because the IPNS key '${key.label}' names it: ${advice}`,
+  )
 }

@@ -4,6 +4,7 @@
 import * as commands from '../../advice/commands.ts'
 import type { FindingInfo } from '../../api/findings.ts'
 import type { KitChecked } from '../../api/kits.ts'
+import { advise, joinSentences, type Sentence } from '../../base/suggestions.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -69,7 +70,7 @@ function simulateLoss(
   deps: KitsDeps,
   surveyed: SurveyedKit,
   statesBeforeSurvey: Published,
-): { lostPeers: PeerId[]; problems: string[] } {
+): { lostPeers: PeerId[]; problems: Sentence[] } {
   const lostPeers = lostInDrill(deps.needOnline(), surveyed.survey.answers)
   const survivingContents = contentsWithout(deps, surveyed, lostPeers)
 
@@ -102,16 +103,19 @@ function contentsWithout(
 
 function failedDrill(
   { key, survey }: SurveyedKit,
-  problems: readonly string[],
+  problems: readonly Sentence[],
   { awaitsConfirmation }: { awaitsConfirmation: boolean },
 ): FoldersError {
   const reasons = [...problems, ...silenceIn(survey)]
   if (awaitsConfirmation)
     reasons.push(
-      `the kit gets no new keys until you run '${commands.kitConfirm(key.id)}' on a machine that can still read the folders`,
+      advise`the kit gets no new keys until you run '${commands.kitConfirm(key.id)}' on a machine that can still read the folders`,
     )
 
-  return new FoldersError('RECOVERY_INCOMPLETE', `the kit would not restore everything: ${reasons.join('; ')}`)
+  return new FoldersError(
+    'RECOVERY_INCOMPLETE',
+    advise`the kit would not restore everything: ${joinSentences(reasons, '; ')}`,
+  )
 }
 
 /** The findings about changes in the kit's folders that have not reached the other machines. */

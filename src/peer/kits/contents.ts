@@ -4,6 +4,7 @@
 // A *locked state* is an earlier state of a folder that holders must keep until its lock expires, even if the folder
 // is removed. `kit restore --at` asks for such a state, and sets `isLockedOnly`.
 import { option } from '../../advice/option.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { times } from '../../core/times.ts'
 import { getsKeys, isOrphaned } from '../../network/rights/kits.ts'
 import { folderIdOf } from '../../network/rights/statement.ts'
@@ -16,7 +17,7 @@ export interface Contents {
   /** Removed folders that a holder may still have. */
   trash: KitFolder[]
   /** Folders that cannot be restored at all, as sentences. */
-  problems: string[]
+  problems: Sentence[]
   /** The number of the cluster's private folders that the kit was never meant to open. */
   others: number
 }
@@ -100,17 +101,17 @@ function statusOf(
   return mayBeInTrash ? 'inTrash' : 'gone'
 }
 
-function unrestorableProblemsOf(inventory: Inventory, isLockedOnly: boolean): string[] {
+function unrestorableProblemsOf(inventory: Inventory, isLockedOnly: boolean): Sentence[] {
   const { found, withLocks, lackingKeys, others } = inventory
-  const problems: string[] = []
+  const problems: Sentence[] = []
   if (isLockedOnly && found.length === 0) problems.push('the machines that answered have no locked content')
 
   const absent = absentNamesOf(inventory)
   for (const name of absent) {
     const what = withLocks.has(name)
-      ? `only locked states of this folder; restore one with ${option('atMs', '--at')}`
+      ? advise`only locked states of this folder; restore one with ${option('atMs', '--at')}`
       : 'no data of this folder'
-    problems.push(`${name}: the machines that answered have ${what}`)
+    problems.push(advise`${name}: the machines that answered have ${what}`)
   }
 
   if (lackingKeys > 0) {

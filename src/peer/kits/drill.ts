@@ -4,6 +4,7 @@
 // what there is to restore.
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { zoneNamed } from '../health/risk/subject.ts'
 import type { Online } from '../node/online.ts'
@@ -57,13 +58,13 @@ export function problemsWithout(
   all: Contents,
   surviving: Contents | undefined,
   ownStates: readonly Published[],
-): string[] {
+): Sentence[] {
   const problemsWithAllHolders = problemsIn(all)
   if (problemsWithAllHolders.length > 0 || all.folders.length === 0) return problemsWithAllHolders
 
   if (!surviving)
     return [
-      `the kit reaches only machines that would be lost with this one. If a machine with copies elsewhere is off, start it; if it has moved or joined since the kit was made, make a new kit with '${commands.kitCreate()}'; otherwise add a machine with '${commands.inviteStorage()}'`,
+      advise`the kit reaches only machines that would be lost with this one. If a machine with copies elsewhere is off, start it; if it has moved or joined since the kit was made, make a new kit with '${commands.kitCreate()}'; otherwise add a machine with '${commands.inviteStorage()}'`,
     ]
 
   const unknownFolders = all.folders.filter(({ id }) => !surviving.folders.some((folder) => folder.id === id))
@@ -71,7 +72,8 @@ export function problemsWithout(
   const problems = [
     ...problemsIn(surviving),
     ...outdatedFolders.map(
-      ({ name }) => `${name}: its latest changes have not reached the other machines; run '${commands.wait()}' first`,
+      ({ name }) =>
+        advise`${name}: its latest changes have not reached the other machines; run '${commands.wait()}' first`,
     ),
     ...unknownFolders.map(({ name }) => `${name}: no machine that answered knows this folder`),
   ]
@@ -79,7 +81,7 @@ export function problemsWithout(
   return problems.map((problem) => `without the machines that would be lost with this one, ${problem}`)
 }
 
-function problemsIn({ folders, problems }: Contents): string[] {
+function problemsIn({ folders, problems }: Contents): Sentence[] {
   const incomplete = folders.filter(({ problem }) => problem)
-  return [...incomplete.map(({ name, problem }) => `${name}: ${problem}`), ...problems]
+  return [...incomplete.map(({ name, problem }) => advise`${name}: ${problem}`), ...problems]
 }

@@ -1,6 +1,7 @@
 // Combines the holders' answers about one private folder: which holders have all of it, and what a restore would lack.
 // Pure.
 import * as commands from '../../advice/commands.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { lockedText as missingKeyText } from '../../folders/private/recovery-download.ts'
 import { RecoveredRecords } from '../../folders/private/recovery-records.ts'
@@ -20,7 +21,7 @@ export interface KitFolder {
   /** The holders that each have the complete folder. */
   holders: PeerId[]
   /** What would be missing from a restore, as far as the survey shows. */
-  problem: string | undefined
+  problem: Sentence | undefined
 }
 
 export type FolderWithoutDirectory = Omit<KitFolder, 'directory'>
@@ -98,11 +99,11 @@ function problemOf({
   hasUnreadableChanges,
   isPartial,
   hasGaps,
-}: Record<'hasUnreadableChanges' | 'isPartial' | 'hasGaps', boolean>): string | undefined {
+}: Record<'hasUnreadableChanges' | 'isPartial' | 'hasGaps', boolean>): Sentence | undefined {
   if (hasUnreadableChanges) return missingKeyText
   if (isPartial) return 'the machines that answered do not have the whole folder'
   if (hasGaps)
-    return `some of its files or earlier versions are on no machine, as '${commands.folderStatus()}' shows; the rest would be restored`
+    return advise`some of its files or earlier versions are on no machine, as '${commands.folderStatus()}' shows; the rest would be restored`
 
   return undefined
 }

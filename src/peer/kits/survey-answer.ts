@@ -2,6 +2,7 @@
 // what it has of each folder.
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Signer } from '../../core/ports.ts'
@@ -29,7 +30,7 @@ export class RevokedError extends FoldersError {
   constructor() {
     super(
       'RECOVERY_REFUSED',
-      `this kit was revoked; use a newer kit, or the recovery key of a folder. ${recoveryAdvice.rescueLocked}`,
+      advise`this kit was revoked; use a newer kit, or the recovery key of a folder. ${recoveryAdvice.rescueLocked}`,
     )
   }
 }

@@ -8,6 +8,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { varintBytes } from '../../base/frames.ts'
+import { advise } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Signer } from '../../core/ports.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -77,7 +78,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
   if (addresses.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
-      `this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with ${option('from')} HOST`,
+      advise`this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with ${option('from')} HOST`,
     )
 
   const outcomes = await askAll(visiting, key, addresses)
@@ -166,12 +167,12 @@ function unanswered(failures: readonly unknown[], holders: readonly KitHolder[])
   if (isKitUnknown)
     return new FoldersError(
       'RECOVERY_REFUSED',
-      `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with ${option('from')}`,
+      advise`no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with ${option('from')}`,
     )
 
   return new NetError(
     'DIAL_FAILED',
-    `no machine that stores the folders could be reached (${list}). Name one with ${option('from')} HOST`,
+    advise`no machine that stores the folders could be reached (${list}). Name one with ${option('from')} HOST`,
     { retryable: true },
   )
 }

@@ -6,7 +6,8 @@ import type { FindingInfo } from '../../api/findings.ts'
 import type { KitRestored } from '../../api/kits.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { CodedError } from '../../base/errors.ts'
+import { appendTo, CodedError } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { isRendezvous, underSetting } from '../../core/rendezvous.ts'
 import { type KitKey, parseKitKey } from '../../folders/private/kit-key.ts'
 import { seedOf } from '../../folders/private/recovery-key.ts'
@@ -71,7 +72,10 @@ export async function surveyWithKey(
   const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
     const isRendezvousOff = allAddresses.some(isRendezvous) && !addresses.some(isRendezvous)
     if (error instanceof CodedError && isRendezvousOff)
-      error.message += `. The kit also has addresses at the rendezvous, which is off here: see '${commands.configRendezvous()}'`
+      appendTo(
+        error,
+        advise`. The kit also has addresses at the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
+      )
     throw error
   })
 

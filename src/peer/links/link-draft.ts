@@ -5,6 +5,7 @@ import type { PeerLinks } from '../../api/operations.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
+import { advise } from '../../base/suggestions.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
@@ -43,7 +44,7 @@ export async function draftLink(
   if (activeLinkCount() >= limits.linksMax)
     throw new NodeError(
       'REQUEST_INVALID',
-      `there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
+      advise`there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
     )
 
   return {

@@ -13,6 +13,7 @@ import type { PeerLinks } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
 import type { Setback } from '../../base/setbacks.ts'
+import { advise } from '../../base/suggestions.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { parseCid } from '../../core/cid.ts'
 import { hasTicket } from '../../core/input/pasted-message.ts'
@@ -191,7 +192,7 @@ export class Links extends WakeableWorker implements PeerLinks {
 
       const ended = [...meant.values()]
       if (ended.length + sends.length === 0)
-        throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; '${commands.linkLs()}' shows all`)
+        throw new NodeError('REF_NOT_FOUND', advise`there is no link '${link}'; '${commands.linkLs()}' shows all`)
 
       const base = ended.length > 0 ? await gatewayBase(opening, ended, { signal }) : undefined
       return { urls: [...sendUrls, ...ended.map((stored) => infoOf(stored, stored.web ?? base).url)] }

@@ -11,6 +11,7 @@ import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { type HttpGet, httpGet } from '../../base/outgoing.ts'
 import type { Random } from '../../base/random.ts'
+import { advise } from '../../base/suggestions.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Connected } from '../../core/ports.ts'
@@ -92,7 +93,7 @@ export class LinkReachability {
     if (gateway === undefined)
       throw new NodeError(
         'API_FAILED',
-        `no gateway runs on this machine, so nobody could open a link; run '${commands.configGateway('HOST:PORT')}' and restart the peer`,
+        advise`no gateway runs on this machine, so nobody could open a link; run '${commands.configGateway('HOST:PORT')}' and restart the peer`,
       )
 
     const nowMs = clock.monotonicMs()

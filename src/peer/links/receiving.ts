@@ -7,6 +7,7 @@ import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import { addStream } from '../../content/files/add/add.ts'
 import { FilesError } from '../../content/files/errors.ts'
@@ -140,7 +141,10 @@ export class Receiving {
       return { inbox, item: (await markOf(await this.#viewOf(name, folder, signal), directory)) ?? unmade }
     }
 
-    throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; '${commands.folderLs()}' shows them`)
+    throw new NodeError(
+      'REF_NOT_FOUND',
+      advise`'${ref}' is not in a shared folder; '${commands.folderLs()}' shows them`,
+    )
   }
 
   /**

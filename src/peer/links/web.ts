@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { httpGet } from '../../base/outgoing.ts'
 import type { Random } from '../../base/random.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Connected } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -63,7 +64,7 @@ async function baseAt(deps: WebDeps, hub: Connected, { signal }: Abortable): Pro
   const { opening, clock, random } = deps
   const { host, machines } = deps.needOnline()
   const name = machines.names.get(hub.peer) ?? hostOf(hub) ?? hub.peer
-  const obstacle = (what: string): Error => new NodeError('CONFIG_INVALID', `the hub ${name} ${what}`)
+  const obstacle = (what: Sentence): Error => new NodeError('CONFIG_INVALID', advise`the hub ${name} ${what}`)
 
   const offer = await askOffer(deps, hub.peer, { signal }).catch((error: unknown) => {
     if (codeOf(error) === 'PROTOCOL_UNSUPPORTED') throw obstacle(advice.unsupported)

@@ -6,6 +6,7 @@ import { readFile, statfs } from 'node:fs/promises'
 import { option } from '../../advice/option.ts'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
+import { advise } from '../../base/suggestions.ts'
 import { parseMounts } from '../../content/files/system/mounts.ts'
 import { programOutput } from '../../content/store/program-output.ts'
 import { NodeError } from '../home/errors.ts'
@@ -51,7 +52,7 @@ export async function unmount(path: string, { force }: { force: boolean }): Prom
   if (!/resource busy/i.test(failure)) throw new NodeError('MOUNT_FAILED', `cannot unmount ${path}: ${failure}`)
   throw new NodeError(
     'MOUNT_BUSY',
-    `${path} is in use: close the files and leave the directories in it, or unmount it with ${option('force')}`,
+    advise`${path} is in use: close the files and leave the directories in it, or unmount it with ${option('force')}`,
   )
 }
 

@@ -8,6 +8,7 @@ import type { MountInfo } from '../../api/mounts.ts'
 import type { Peer } from '../../api/operations.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { platform } from '../../base/platform.ts'
+import { advise } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { NodeError } from '../home/errors.ts'
@@ -51,7 +52,10 @@ export class Mounts implements AsyncDisposable {
       const mountsAtPath = this.all().filter(({ row }) => row.path === path)
       const mount = mountsAtPath.find(({ row }) => row.isWanted) ?? mountsAtPath[0]
       if (!mount)
-        throw new NodeError('MOUNT_UNKNOWN', `no folder is mounted at ${path}; '${commands.mount()}' lists the mounts`)
+        throw new NodeError(
+          'MOUNT_UNKNOWN',
+          advise`no folder is mounted at ${path}; '${commands.mount()}' lists the mounts`,
+        )
 
       return await mount.unmount({ force }).finally(this.#deps.onNews)
     })
@@ -101,10 +105,10 @@ export class Mounts implements AsyncDisposable {
 
     const { name, path, state } = info
     if (state !== 'unmounted')
-      throw refused(`the folder '${name}' still has a mount; run '${commands.unmount(path)}' first`)
+      throw refused(advise`the folder '${name}' still has a mount; run '${commands.unmount(path)}' first`)
 
-    const advice = `'${commands.wait()}' waits until all changes are shared`
-    throw refused(`in the former mount of '${name}' at ${path}, ${stagedText(info)}; ${advice}`)
+    const advice = advise`'${commands.wait()}' waits until all changes are shared`
+    throw refused(advise`in the former mount of '${name}' at ${path}, ${stagedText(info)}; ${advice}`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -3,6 +3,7 @@
 import { mkdir, opendir } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Sentence } from '../../base/suggestions.ts'
 import { isInside } from '../../content/store/disks/adding.ts'
 import { privateTables } from '../../folders/private/tables.ts'
 import { openRows } from '../../folders/registry/open-rows.ts'
@@ -13,7 +14,7 @@ import { type MountRow, mountRows } from './rows.ts'
 
 type Deps = Pick<OnlineDeps, 'store' | 'environment'>
 
-export const refused = (why: string): NodeError => new NodeError('MOUNT_REFUSED', why)
+export const refused = (why: Sentence): NodeError => new NodeError('MOUNT_REFUSED', why)
 
 function requireApart(path: string, other: string, what: string, advice = 'use another directory'): void {
   const relation = relationOf(path, other)

@@ -3,6 +3,7 @@
 import * as commands from '../../advice/commands.ts'
 import * as systemCommands from '../../advice/system.ts'
 import type { MountInfo } from '../../api/mounts.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 
 export function stagedText({ staged, stagedWhy }: Pick<MountInfo, 'staged' | 'stagedWhy'>): string {
   return `${subjectOf(staged)} shared yet${inParentheses(stagedWhy)}`
@@ -54,7 +55,7 @@ const lacks: Record<string, string> = {
 }
 
 /** What to install, and how to use WebDAV instead. Undefined on Linux and macOS unless `code` means FUSE is missing. */
-export function missingFuseText(system: string, code = '', message = ''): string | undefined {
+export function missingFuseText(system: string, code = '', message = ''): Sentence | undefined {
   const lack = lackOf(system, code, message)
   if (!lack) return lack
 
@@ -64,7 +65,7 @@ export function missingFuseText(system: string, code = '', message = ''): string
   }
   const client = clients[system] ?? 'open dav://127.0.0.1:8081/ in the file manager'
 
-  return `${lack}. To use WebDAV instead, start the peer with '--webdav 127.0.0.1:8081', get a login with '${commands.keyCreateForFolder('files', 'NAME')}', then ${client}`
+  return advise`${lack}. To use WebDAV instead, start the peer with '--webdav 127.0.0.1:8081', get a login with '${commands.keyCreateForFolder('files', 'NAME')}', then ${client}`
 }
 
 function lackOf(system: string, code: string, message: string): string | undefined {

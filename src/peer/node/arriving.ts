@@ -2,6 +2,7 @@
 // that they do not merge with the cluster's. Both read the store directly, so that they work without a running peer.
 import * as commands from '../../advice/commands.ts'
 import type { Visible } from '../../api/cluster.ts'
+import { advise } from '../../base/suggestions.ts'
 import { publicationPrefix } from '../../content/pins/pin.ts'
 import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
 import type { Store } from '../../content/store/open.ts'
@@ -43,8 +44,11 @@ export function requireNoIpnsKeys(store: Tables): void {
   const hasKeys = keys.some(({ siblings }) => siblings.length > 0 && siblings.every(({ value }) => value))
   if (!hasKeys) return
 
-  const advice = `save each with '${commands.ipnsExport('NAME')}', remove it with '${commands.ipnsRm('NAME')}', and import it on an admin after joining`
-  throw new NodeError('REQUEST_INVALID', `this machine has IPNS keys, which cannot move to another cluster: ${advice}`)
+  const advice = advise`save each with '${commands.ipnsExport('NAME')}', remove it with '${commands.ipnsRm('NAME')}', and import it on an admin after joining`
+  throw new NodeError(
+    'REQUEST_INVALID',
+    advise`this machine has IPNS keys, which cannot move to another cluster: ${advice}`,
+  )
 }
 
 export function visibleAfterJoin(store: Pick<Store, 'table' | 'pins'>): Visible {

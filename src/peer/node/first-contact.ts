@@ -6,6 +6,7 @@ import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { isRendezvous } from '../../core/rendezvous.ts'
 import { times } from '../../core/times.ts'
 import type { Host } from '../../network/p2p/host.ts'
@@ -60,9 +61,9 @@ function mayRendezvousConnect(status: ReturnType<Host['status']>['rendezvous']):
 function unreachedError(addresses: readonly string[], errors: readonly unknown[]): NodeError {
   const index = addresses.findIndex(isRendezvous)
   const cause = index >= 0 ? errors[index] : undefined
-  const why = cause ? ` (${sentenceOf(cause)}); '${commands.doctor()}' says more` : ''
+  const why = cause ? advise` (${sentenceOf(cause)}); '${commands.doctor()}' says more` : ''
 
-  return new NodeError('JOIN_UNREACHED', unreachedText + why, { retryable: true })
+  return new NodeError('JOIN_UNREACHED', advise`${unreachedText}${why}`, { retryable: true })
 }
 
 /**
@@ -84,9 +85,9 @@ export async function awaitFirstMember(
   }
 }
 
-const outdatedText = `the machines in this invite refused the connection, probably because the secret of their cluster was replaced; get a new invite with '${commands.invite()}' on one of them`
+const outdatedText = advise`the machines in this invite refused the connection, probably because the secret of their cluster was replaced; get a new invite with '${commands.invite()}' on one of them`
 
-const hungUpText = `a machine in this invite closed the connection without giving a reason; try again, or, if the secret of its cluster was replaced, get a new invite with '${commands.invite()}' there`
+const hungUpText = advise`a machine in this invite closed the connection without giving a reason; try again, or, if the secret of its cluster was replaced, get a new invite with '${commands.invite()}' there`
 
 const unreachedText =
   'joined, but none of the addresses in the invite answers now; is the other peer running, and can this machine reach it?'

@@ -8,6 +8,7 @@ import { equals } from 'uint8arrays/equals'
 import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { nodesIn, underSetting } from '../../core/rendezvous.ts'
 import type { Role } from '../../core/rights.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
@@ -85,8 +86,8 @@ export async function planJoin(
   const plan = await planning.catch((error: Error) => {
     if (!isDeclined || codeOf(error) !== 'JOIN_UNREACHED') throw error
 
-    const hint = `the invite also names a rendezvous, which is off here: see '${commands.configRendezvous()}'`
-    throw new NodeError('JOIN_UNREACHED', `${error.message}; ${hint}`, { retryable: true })
+    const hint = advise`the invite also names a rendezvous, which is off here: see '${commands.configRendezvous()}'`
+    throw new NodeError('JOIN_UNREACHED', advise`${error.message}; ${hint}`, { retryable: true, cause: error })
   })
 
   const { bootstrap, zone, change } = plan
@@ -120,7 +121,7 @@ export async function readInvite(
   if (addresses.length === 0 && offeredRendezvous && isRoleInvite(invite))
     throw new NetError(
       'INVITE_INVALID',
-      `this invite needs the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
+      advise`this invite needs the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
     )
 
   return {
@@ -230,7 +231,10 @@ async function withRoleInvite(
 }
 
 function ownInviteError(): NetError {
-  return new NetError('INVITE_INVALID', `this machine issued the invite; run '${commands.join()}' on the other machine`)
+  return new NetError(
+    'INVITE_INVALID',
+    advise`this machine issued the invite; run '${commands.join()}' on the other machine`,
+  )
 }
 
 interface PresentCluster {

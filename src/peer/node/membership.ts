@@ -3,6 +3,7 @@
 
 import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
+import { advise } from '../../base/suggestions.ts'
 import { isSameMachineName } from '../../core/input/names.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -70,7 +71,10 @@ export function memberNamed(members: Components['members'], names: MachineNames,
   // Mention a member without a known name: it may be the one meant, since names arrive a little after joining.
   const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
   const caveat = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
-  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${caveat}; '${commands.members()}' shows all of them`)
+  throw new NodeError(
+    'REF_NOT_FOUND',
+    advise`'${given}' is not a member${caveat}; '${commands.members()}' shows all of them`,
+  )
 }
 
 /** The members that match exactly or, failing that, those with a similar name. */
@@ -100,7 +104,7 @@ export function isRenewal({ members }: Components, addresses: readonly string[])
   const noun = others.length === 1 ? 'member' : 'members'
   throw new NodeError(
     'IN_CLUSTER',
-    `this peer is in a cluster with ${others.length} other ${noun}: run '${commands.leave()}' first, or use another ${option('home')}`,
+    advise`this peer is in a cluster with ${others.length} other ${noun}: run '${commands.leave()}' first, or use another ${option('home')}`,
   )
 }
 

@@ -12,6 +12,7 @@ import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere, logged } from '../../base/failures.ts'
 import type { Listeners } from '../../base/listeners.ts'
+import { advise } from '../../base/suggestions.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { disclosureOf } from '../../core/rendezvous.ts'
@@ -118,7 +119,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     if (this.#online) return this.#online
 
     if (this.#reopenFailure === undefined)
-      throw new NodeError('NO_PEER', `no peer is running: start one with '${commands.start()}'`)
+      throw new NodeError('NO_PEER', advise`no peer is running: start one with '${commands.start()}'`)
     throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#reopenFailure}`, {
       retryable: true,
     })

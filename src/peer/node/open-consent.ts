@@ -5,6 +5,7 @@
 // at that time, and a home directory that leaves the open network returns freely unless it has gained something since.
 
 import { option } from '../../advice/option.ts'
+import { advise } from '../../base/suggestions.ts'
 import type { Store } from '../../content/store/open.ts'
 import { counted } from '../../core/units.ts'
 import { NodeError } from '../home/errors.ts'
@@ -38,7 +39,7 @@ export class OpenConsent {
     const content = count > 0 ? `its ${counted(count, 'pin')} and any unpinned content` : 'its unpinned content'
     throw new NodeError(
       'CONFIRMATION_NEEDED',
-      `this home directory has content that was stored in private, and network 'open' would make ${content} public; confirm that with ${option('yes')}, or use another home directory for the open network`,
+      advise`this home directory has content that was stored in private, and network 'open' would make ${content} public; confirm that with ${option('yes')}, or use another home directory for the open network`,
     )
   }
 

@@ -5,6 +5,7 @@
 
 import * as commands from '../../advice/commands.ts'
 import { type CountingLog, logged } from '../../base/failures.ts'
+import { advise } from '../../base/suggestions.ts'
 import { groupPrefix, isTrash, pinOf, pinPrefix, pinSetPrefix } from '../../content/pins/pin.ts'
 import { localRecords } from '../../content/records/local-records.ts'
 import { indexRow } from '../../content/records/rows.ts'
@@ -39,11 +40,11 @@ const networkRow = 'network'
 /** Has a row once this machine has parted from other members. Only its presence matters. */
 const formerMembersTable = 'former-members'
 
-const advice = `keep this one private ('${commands.config('network', 'private')}'), and publish from a second home directory: '${commands.inHome('DIR', commands.startOpen())}', with other ports`
+const advice = advise`keep this one private ('${commands.config('network', 'private')}'), and publish from a second home directory: '${commands.inHome('DIR', commands.startOpen())}', with other ports`
 
 export const withheldContent: Trouble = {
   what: "this home directory is in the open network but has a cluster's content, which is kept but neither announced nor served; only pins added in the open network are public",
-  mend: advice,
+  mend: advice.text,
 }
 
 /**
@@ -82,21 +83,21 @@ async function requireNoClusterContent(deps: NetworkDeps): Promise<void> {
   if (obstacle)
     throw new NodeError(
       'CONFIG_INVALID',
-      `network 'open' would make a cluster's content public, because this home directory ${obstacle}; ${advice}`,
+      advise`network 'open' would make a cluster's content public, because this home directory ${obstacle}; ${advice}`,
     )
 
   // An open peer has no trash: it would take the roots of removed pins for pins, and announce them.
   if (hasRemovedPins(deps.store))
     throw new NodeError(
       'CONFIG_INVALID',
-      `network 'open' would make the removed pins in the trash public; while this peer runs in its private network, list them with '${commands.pinLsRemoved()}', end each with '${commands.pinRmNow('CID')}', and run '${commands.gc()}'; or ${advice}`,
+      advise`network 'open' would make the removed pins in the trash public; while this peer runs in its private network, list them with '${commands.pinLsRemoved()}', end each with '${commands.pinRmNow('CID')}', and run '${commands.gc()}'; or ${advice}`,
     )
 
   // Only replication releases groups, and it does not run in the open network.
   if (deps.store.pins.names('').some((name) => name.includes(groupPrefix + pinSetPrefix)))
     throw new NodeError(
       'CONFIG_INVALID',
-      `network 'open' would make large pins public that cannot be removed there, because they are stored for a cluster; ${advice}, and move them with '${commands.exportCar()}'`,
+      advise`network 'open' would make large pins public that cannot be removed there, because they are stored for a cluster; ${advice}, and move them with '${commands.exportCar()}'`,
     )
 }
 

@@ -10,6 +10,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { useFallback } from '../../base/failures.ts'
+import { advise } from '../../base/suggestions.ts'
 import { addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
 import type { Tree } from '../../content/files/read/diff.ts'
@@ -197,7 +198,7 @@ export async function rootOf(content: BlockReader, ref: Ref, signal: AbortSignal
 export async function oldVersionOf(content: BlockReader, ref: Ref, signal: AbortSignal): Promise<Tree> {
   const explain = (error: unknown): never => {
     if (codeOf(error) !== 'NO_PROVIDERS') throw error
-    const why = `the old version ${ref.root} is not available; get all of the content, without ${option('since')}`
+    const why = advise`the old version ${ref.root} is not available; get all of the content, without ${option('since')}`
     throw new ExchangeError('NO_PROVIDERS', why, { retryable: true, cause: error })
   }
 

@@ -4,6 +4,7 @@
 import * as commands from '../../advice/commands.ts'
 import type { InviteOptions } from '../../api/cluster.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { CoreError } from '../../core/block.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import { folderName } from '../../core/input/names.ts'
@@ -14,7 +15,7 @@ import { ambiguousName } from '../../folders/registry/namesakes.ts'
 import { grantsMax } from '../../network/p2p/secrets/invite.ts'
 import { NodeError } from '../home/errors.ts'
 
-const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+const invalid = (why: Sentence): NodeError => new NodeError('REQUEST_INVALID', why)
 
 /** Throws REQUEST_INVALID. */
 export function requireMayGrant({ folders, hub, role, friend, once }: InviteOptions): void {
@@ -44,7 +45,7 @@ export async function foldersToGrant(
   const found = chosen === 'all' ? readable.filter(({ access }) => access === 'write') : chosen.map(find)
   const distinct = [...new Set(found)]
   if (distinct.length > grantsMax)
-    throw invalid(`an invite grants at most ${grantsMax} folders; '${commands.folderGrant()}' adds more`)
+    throw invalid(advise`an invite grants at most ${grantsMax} folders; '${commands.folderGrant()}' adds more`)
 
   return distinct
 }

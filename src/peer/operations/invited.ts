@@ -5,6 +5,7 @@
 import * as commands from '../../advice/commands.ts'
 import type { Invited, InviteOptions } from '../../api/cluster.ts'
 import type { Clock } from '../../base/clock.ts'
+import { advise } from '../../base/suggestions.ts'
 import { isRendezvous } from '../../core/rendezvous.ts'
 import { timeOf } from '../../core/units.ts'
 import type { Host } from '../../network/p2p/host.ts'
@@ -133,6 +134,6 @@ function requireAddress(addresses: readonly string[]): void {
 
   throw new NodeError(
     'REQUEST_INVALID',
-    `this machine has no address that an invited machine could connect to: set one with '${commands.configListen()}' first`,
+    advise`this machine has no address that an invited machine could connect to: set one with '${commands.configListen()}' first`,
   )
 }

@@ -10,6 +10,7 @@ import * as commands from '../../advice/commands.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { ExistenceUnknown } from '../../content/records/errors.ts'
 import type { Names } from '../../content/records/names.ts'
 import { acceptPartial, type Concluded, Inconclusive } from '../../core/inconclusive.ts'
@@ -132,7 +133,7 @@ class PrefixSearch {
       return parseRef(target)
     } catch (error) {
       // A doubt is the better error: a silent member may have the folder or longer name that the user meant.
-      const why = `the name '${name}' holds text that is not a CID; '${commands.nameGet()}' shows it`
+      const why = advise`the name '${name}' holds text that is not a CID; '${commands.nameGet()}' shows it`
       throw this.#doubts[0] ?? new NodeError('REF_NOT_FOUND', why, { cause: error })
     }
   }

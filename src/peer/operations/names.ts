@@ -8,6 +8,7 @@ import type { NameInfo } from '../../api/names.ts'
 import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import { parsePolicy, type SetOptions, watchNames } from '../../content/records/names.ts'
 import { isUnanswered } from '../../core/inconclusive.ts'
@@ -95,7 +96,10 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
 
         const pinOption = pinOnlyOptions.find((key) => options[key] !== undefined)
         if (pinOption)
-          throw new NodeError('REQUEST_INVALID', `${option(pinOption)} applies only together with ${option('pin')}`)
+          throw new NodeError(
+            'REQUEST_INVALID',
+            advise`${option(pinOption)} applies only together with ${option('pin')}`,
+          )
 
         const written = await releasing(name, options, (onReplacing) =>
           names.set(name, value, { ...definedOnly(options), onReplacing, signal }),
@@ -178,16 +182,16 @@ export function localResolvers(
 export async function requireUnnamed(components: NameSources, cid: CID, options: Abortable): Promise<void> {
   const name = await nameAt(components, cid, options).catch((cause: unknown) => {
     if (!isUnanswered(cause)) throw cause
-    const why = `${cid} is kept, because a name may point to it (${option('force')} skips this check): ${sentenceOf(cause)}`
+    const why = advise`${cid} is kept, because a name may point to it (${option('force')} skips this check): ${sentenceOf(cause)}`
     throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
   })
   if (name === undefined) return
 
   const first = isIpnsName(name)
-    ? `point it elsewhere with '${commands.namePublish()}'`
-    : `run '${commands.nameRm(name)}'`
-  const what = `the name '${name}' points to it; ${first} first, or use ${option('force')}`
-  throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
+    ? advise`point it elsewhere with '${commands.namePublish()}'`
+    : advise`run '${commands.nameRm(name)}'`
+  const what = advise`the name '${name}' points to it; ${first} first, or use ${option('force')}`
+  throw new NodeError('STILL_NAMED', advise`${cid} is kept: ${what}`)
 }
 
 type Defined<T> = { [K in keyof T]: Exclude<T[K], undefined> }

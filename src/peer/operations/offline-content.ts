@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { measureDag } from '../../content/files/read/dag.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, DagOptions, FetchReport, Lease, Passing } from '../../core/ports.ts'
@@ -28,7 +29,7 @@ export class OfflineContent {
     } catch (error) {
       if (this.#isOfflineByChoice || codeOf(error) !== 'NOT_FOUND') throw error
 
-      const why = `${cid} is not in this store, and no peer is running: start one with '${commands.start()}'`
+      const why = advise`${cid} is not in this store, and no peer is running: start one with '${commands.start()}'`
       throw new NodeError('NO_PEER', why, { cause: error })
     }
   }

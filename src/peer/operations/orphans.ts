@@ -7,6 +7,7 @@ import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
 import type { OrphanInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import { pinSetPrefix } from '../../content/pins/pin.ts'
 import type { Pins } from '../../content/pins/pins.ts'
@@ -42,7 +43,7 @@ export async function manageOrphans(
   if (copies.length === 0)
     throw new NodeError(
       'REF_NOT_FOUND',
-      `no reachable machine has an orphan with this ID; '${commands.pinOrphans()}' lists them`,
+      advise`no reachable machine has an orphan with this ID; '${commands.pinOrphans()}' lists them`,
     )
 
   const action = restore === undefined ? 'release' : 'restore'
@@ -90,7 +91,7 @@ async function requireUnused(
   if (pinOrFolder !== undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${pinOrFolder}' still exists and may need this orphan; use ${option('restore')} instead`,
+      advise`'${pinOrFolder}' still exists and may need this orphan; use ${option('restore')} instead`,
     )
 }
 

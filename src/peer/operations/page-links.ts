@@ -5,6 +5,7 @@ import { toString as bytesToString } from 'uint8arrays/to-string'
 import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
+import { advise } from '../../base/suggestions.ts'
 import { NodeError } from '../home/errors.ts'
 import { operationLimits, operationTimes } from './limits.ts'
 
@@ -32,7 +33,7 @@ export class PageLinks {
   /** Throws API_FAILED. */
   link(): string {
     if (this.address === undefined)
-      throw new NodeError('API_FAILED', `the web page needs a peer that was started with '${commands.start()}'`)
+      throw new NodeError('API_FAILED', advise`the web page needs a peer that was started with '${commands.start()}'`)
 
     const key = bytesToString(this.#random.bytes(24), 'base64url')
     this.#expiryByKey.set(key, this.#clock.monotonicMs() + operationTimes.pageLinkMs)

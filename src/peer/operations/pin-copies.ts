@@ -8,6 +8,7 @@ import type { PinInfo, PinsSet, pinOperations } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
+import { advise } from '../../base/suggestions.ts'
 import { requireRight } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
 import { NodeError } from '../home/errors.ts'
@@ -30,7 +31,7 @@ export function setPinCopies(
   return deps.operations.run(options, async (signal) => {
     const refs = [given ?? []].flat()
     if (copies === undefined)
-      throw new NodeError('REQUEST_INVALID', `give the number of copies with ${option('copies')}`)
+      throw new NodeError('REQUEST_INVALID', advise`give the number of copies with ${option('copies')}`)
     requireOneSelection(refs, { all })
     requireValidPinRequest(deps.pinning(), { copies })
 
@@ -58,7 +59,7 @@ export function setPinCopies(
 function requireOneSelection(refs: readonly string[], { all }: { all: boolean }): void {
   const hasRefs = refs.length > 0
   const isBothOrNeither = all === hasRefs
-  if (isBothOrNeither) throw new NodeError('REQUEST_INVALID', `either name the pins, or give ${option('all')}`)
+  if (isBothOrNeither) throw new NodeError('REQUEST_INVALID', advise`either name the pins, or give ${option('all')}`)
 }
 
 type Chosen = Pick<PinInfo, 'cid' | 'copies'>
@@ -106,7 +107,7 @@ function folderRefusal(ref: string): NodeError {
 function unconfirmed(pinCount: number, copies: number): NodeError {
   const effect = `this lowers ${counted(pinCount, 'pin')} to ${counted(copies, 'copy', 'copies')} and releases the others`
 
-  return new NodeError('CONFIRMATION_NEEDED', `${effect}; confirm that with ${option('lower', '--yes')}`)
+  return new NodeError('CONFIRMATION_NEEDED', advise`${effect}; confirm that with ${option('lower', '--yes')}`)
 }
 
 function notesOf(

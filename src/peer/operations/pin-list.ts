@@ -4,6 +4,7 @@ import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { FingerprintSet, seededHash } from '../../content/store/mark-sets.ts'
 import { lostFilesOfPin } from '../health/lost.ts'
 import { NodeError } from '../home/errors.ts'
@@ -103,5 +104,5 @@ function whyOnlyLocal(pinning: PinningDeps, cid: CID): string | undefined {
 const noClusterCopies = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
 
 export function notPinned(cid: CID): NodeError {
-  return new NodeError('NOT_PINNED', `${cid} is not pinned; '${commands.pinLs()}' lists the pins`)
+  return new NodeError('NOT_PINNED', advise`${cid} is not pinned; '${commands.pinLs()}' lists the pins`)
 }

@@ -3,6 +3,7 @@
 import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
 import type { AddOptions, PinningOptions } from '../../api/content.ts'
+import { advise } from '../../base/suggestions.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import type { PinOptions } from '../../content/pins/types.ts'
 import { limits } from '../../core/limits.ts'
@@ -39,13 +40,13 @@ export function requireValidPinRequest(pinning: PinningDeps, request: PinRequest
   if (wait !== undefined && wait > wanted)
     throw new PinsError(
       'COPIES_INVALID',
-      `waiting for ${wait} of ${wanted} copies would never end; raise ${option('copies')} to ${wait}`,
+      advise`waiting for ${wait} of ${wanted} copies would never end; raise ${option('copies')} to ${wait}`,
     )
 
   if (expiresMs !== undefined) requireFutureExpiry(expiresMs, pinning.clock.nowMs())
 
   if (!pinning.components)
-    throw new NodeError('NO_PEER', `copies need a running peer: start one with '${commands.start()}'`)
+    throw new NodeError('NO_PEER', advise`copies need a running peer: start one with '${commands.start()}'`)
 
   // A peer in the open network makes one copy, which is durable when the call returns.
   const isOneCopy = (copies ?? 1) === 1 && (wait ?? 1) === 1 && expiresMs === undefined && !request.offload

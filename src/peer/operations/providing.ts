@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Provided } from '../../api/publishing.ts'
+import { advise } from '../../base/suggestions.ts'
 import { NodeError } from '../home/errors.ts'
 import type { PeerParts } from './assembly/parts.ts'
 import { rootOf } from './content.ts'
@@ -22,7 +23,10 @@ export function provide(deps: Deps, ref: string, options: LongOptions = {}): Pro
     const resolved = await reading.resolve(ref, resolveOptionsFor('provide', { signal }))
     const requireStored = (cid: CID): void => {
       if (!isOpen || reading.isHere(cid)) return
-      throw new NodeError('NOT_PROVIDED', `this peer does not have ${cid}; '${commands.pinAdd(`${cid}`)}' fetches it`)
+      throw new NodeError(
+        'NOT_PROVIDED',
+        advise`this peer does not have ${cid}; '${commands.pinAdd(`${cid}`)}' fetches it`,
+      )
     }
     requireStored(resolved.root)
 

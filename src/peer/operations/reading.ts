@@ -7,6 +7,7 @@ import * as commands from '../../advice/commands.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import { pinKey, pinOf, pinPrefix } from '../../content/pins/pin.ts'
@@ -214,7 +215,7 @@ export class Reading {
     if (space && revealingOperations.has(reason))
       throw new NodeError(
         'REQUEST_INVALID',
-        `'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
+        advise`'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
       )
 
     if (offline) await this.#online()?.components.exchange.lastSupplier.cached(root, { signal })

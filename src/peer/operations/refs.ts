@@ -4,6 +4,7 @@
 import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { ExistenceUnknown } from '../../content/records/errors.ts'
 import { isName } from '../../content/records/names.ts'
 import { CoreError } from '../../core/block.ts'
@@ -43,7 +44,7 @@ export async function resolveRef(
   if (inWorkingDirectory.test(text))
     throw new CoreError(
       'REF_INVALID',
-      `'${text}' is a path on the disk, which this command cannot take; '${commands.add()}' gives it a CID, and a folder, name or pin is written without './'`,
+      advise`'${text}' is a path on the disk, which this command cannot take; '${commands.add()}' gives it a CID, and a folder, name or pin is written without './'`,
     )
 
   const normalized = normalizeRef(text)
@@ -69,7 +70,7 @@ export async function resolveRef(
     }
 
     if (!resolvers)
-      throw new NodeError('NO_PEER', `an IPNS name needs a running peer: start one with '${commands.start()}'`)
+      throw new NodeError('NO_PEER', advise`an IPNS name needs a running peer: start one with '${commands.start()}'`)
 
     const { value } = await resolvers.ipns.resolve(ipns.peer, options)
     path = [value.replace(/\/+$/, ''), ...ipns.path].join('/')
@@ -141,7 +142,7 @@ async function resolveNonCid(
   }
 
   if (!resolvers) {
-    const why = `'${text}' is not a CID, and names need a running peer: start one with '${commands.start()}'`
+    const why = advise`'${text}' is not a CID, and names need a running peer: start one with '${commands.start()}'`
     throw new NodeError('NO_PEER', why, { cause: cidError })
   }
 
@@ -150,7 +151,7 @@ async function resolveNonCid(
 
   throw new NodeError(
     'REF_NOT_FOUND',
-    `'${text}' is neither a CID nor a name; '${commands.pinLs()}' and '${commands.nameLs()}' list the pins and names`,
+    advise`'${text}' is neither a CID nor a name; '${commands.pinLs()}' and '${commands.nameLs()}' list the pins and names`,
   )
 }
 

@@ -5,6 +5,7 @@ import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import * as commands from '../../advice/commands.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { advise, type Sentence } from '../../base/suggestions.ts'
 import { decodeText } from '../../base/text-file.ts'
 import type { Store } from '../../content/store/open.ts'
 import { limits } from '../../core/limits.ts'
@@ -32,7 +33,7 @@ export async function readSecretFile(home: Home, path: string, flags: Partial<Co
   const invite = await inviteIn(expandPath(path))
   if ('token' in invite || invite.key.kind !== 'member')
     throw invalid(
-      `${path} has an invite for a role or a hub instead of a cluster secret; give it to '${commands.join()}'`,
+      advise`${path} has an invite for a role or a hub instead of a cluster secret; give it to '${commands.join()}'`,
     )
 
   return secretsOf(invite.key, invite.generation)
@@ -63,10 +64,10 @@ async function inviteIn(path: string): Promise<Invite | RoleInvite> {
   try {
     return decodeInvite(text)
   } catch {
-    throw invalid(`${path} must contain one complete cluster secret, as '${commands.secret()}' prints it`)
+    throw invalid(advise`${path} must contain one complete cluster secret, as '${commands.secret()}' prints it`)
   }
 }
 
-function invalid(sentence: string): NodeError {
+function invalid(sentence: Sentence): NodeError {
   return new NodeError('CONFIG_INVALID', sentence)
 }

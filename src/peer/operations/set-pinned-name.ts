@@ -4,6 +4,7 @@ import { option } from '../../advice/option.ts'
 import type { NameInfo } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import { requireName } from '../../content/records/names.ts'
@@ -27,7 +28,7 @@ export async function setPinnedName(
   if (!targetOf(value))
     throw new NodeError(
       'REQUEST_INVALID',
-      `with ${option('pin')}, the value must be a CID or a path below one, not '${value.slice(0, 80)}'`,
+      advise`with ${option('pin')}, the value must be a CID or a path below one, not '${value.slice(0, 80)}'`,
     )
 
   // A path is resolved from its root, so all of that is kept.

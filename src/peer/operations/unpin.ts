@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { NodeError } from '../home/errors.ts'
 import { otherLocalVersion, removeLocalRoot, unpinOneVersion } from './local-pins.ts'
 import { notPinned, pinStatus, unpinnedInfo } from './pin-list.ts'
@@ -51,7 +52,7 @@ export async function restorePin(pinning: PinningDeps, cid: CID, options: Aborta
   if (!isRestored)
     throw new NodeError(
       'NOT_REMOVED',
-      `${cid} cannot be restored; '${commands.pinLsRemoved()}' lists the pins that can be restored`,
+      advise`${cid} cannot be restored; '${commands.pinLsRemoved()}' lists the pins that can be restored`,
     )
 
   return await pinStatus(pinning, cid, options)

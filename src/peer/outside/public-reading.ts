@@ -7,6 +7,7 @@ import type { LongOptions } from '../../api/operation.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
 import { Scope } from '../../base/scope.ts'
+import { advise } from '../../base/suggestions.ts'
 import { isPrivateBlock } from '../../core/block.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
 import { NodeError } from '../home/errors.ts'
@@ -47,11 +48,11 @@ export async function readAsAsked<T>(
     return await reading.run(ref, reason, options, work)
   } catch (error) {
     const mayBeOutside = isPrivate && !options.isByKey && codeOf(error) === 'NO_PROVIDERS' && almostCid.test(ref)
-    const hint = `; with ${option('public')}, the open network is asked instead`
+    const hint = advise`; with ${option('public')}, the open network is asked instead`
     // One read may run inside another, as that of `since` does.
-    if (!mayBeOutside || sentenceOf(error).endsWith(hint)) throw error
+    if (!mayBeOutside || sentenceOf(error).endsWith(hint.text)) throw error
 
-    const why = sentenceOf(error) + hint
+    const why = advise`${sentenceOf(error)}${hint}`
     throw new ExchangeError('NO_PROVIDERS', why, { retryable: true, cause: error })
   }
 }
@@ -74,7 +75,7 @@ async function readOutside<T>(
     if (settings['public.bootstrap'].length === 0)
       throw new NodeError(
         'CONFIG_INVALID',
-        `name a peer of the open network first: '${commands.config('public.bootstrap', 'public')}' uses the public ones`,
+        advise`name a peer of the open network first: '${commands.config('public.bootstrap', 'public')}' uses the public ones`,
       )
 
     const { openPublicNetwork } = await import('./outside.ts')
@@ -85,7 +86,7 @@ async function readOutside<T>(
     ipns: { resolve: async (name, options) => await (await network()).ipns.resolve(name, options) },
     names: {
       get: () =>
-        Promise.reject(new NodeError('REQUEST_INVALID', `${option('public')} takes only a CID or an IPNS name`)),
+        Promise.reject(new NodeError('REQUEST_INVALID', advise`${option('public')} takes only a CID or an IPNS name`)),
     },
   }
   const resolved = await reading.resolve(ref, { signal, restrict: () => outsideResolvers })

@@ -5,6 +5,7 @@ import { option } from '../../advice/option.ts'
 import type { Contents } from '../../api/contents.ts'
 import type { PublishOptions } from '../../api/publishing.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { advise } from '../../base/suggestions.ts'
 import { publicationTag } from '../../content/pins/pin.ts'
 import { type Block, impliedBytes, isPrivateBlock } from '../../core/block.ts'
 import type { BlockReader, BlockStore } from '../../core/ports.ts'
@@ -79,7 +80,7 @@ function requireNoHidden(given: string, contents: Contents | undefined): void {
     : 'cannot be checked for hidden names'
   throw new NodeError(
     'REQUEST_INVALID',
-    `'${given}' ${what}, so nothing was published; ${option('hidden')} publishes it as it is`,
+    advise`'${given}' ${what}, so nothing was published; ${option('hidden')} publishes it as it is`,
   )
 }
 

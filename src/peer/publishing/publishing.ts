@@ -13,6 +13,7 @@ import {
 import { sleep } from '../../base/clock.ts'
 import { chunksOf, eachOf } from '../../base/parallel.ts'
 import type { Scope } from '../../base/scope.ts'
+import { advise } from '../../base/suggestions.ts'
 import { publicationKey, publicationTag } from '../../content/pins/pin.ts'
 import { parseCid } from '../../core/cid.ts'
 import { acceptPartial, type Concluded, Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
@@ -28,7 +29,6 @@ import type { PinRequestOptions } from '../operations/pin-request.ts'
 import { pinContent } from '../operations/pins.ts'
 import { findContaining } from './containing.ts'
 import { storedContents } from './contents.ts'
-import type { MemberReports } from './member-reports.ts'
 import { pinForPublishing } from './pinning.ts'
 import { type Publication, publicationOf, publicationValues, recordPages } from './record.ts'
 import {
@@ -41,6 +41,7 @@ import {
   whyUnannounced,
 } from './reports.ts'
 import { type PublicGatewaySource, Serving, type ServingDeps } from './serving.ts'
+import type { ServingReports } from './serving-reports.ts'
 import { settlePollMs } from './settling.ts'
 
 /** Concurrent publications of one call. They share commits and signatures. */
@@ -55,7 +56,7 @@ export class Publishing {
   readonly gateway: PublicGatewaySource
   readonly #deps: ServingDeps
   readonly #serving: Serving
-  readonly #reports: MemberReports
+  readonly #reports: ServingReports
 
   constructor(deps: ServingDeps) {
     this.#deps = deps
@@ -161,9 +162,9 @@ export class Publishing {
   readonly unpublish: Peer['unpublish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger } = requireMember(this.#deps.needOnline().components)
-      const advice = `'${commands.publishList()}' lists the published CIDs`
+      const advice = advise`'${commands.publishList()}' lists the published CIDs`
       const cid = parseCid(givenText.trim())
-      if (!cid) throw new NodeError('REQUEST_INVALID', `'${givenText.slice(0, 80)}' is not a CID; ${advice}`)
+      if (!cid) throw new NodeError('REQUEST_INVALID', advise`'${givenText.slice(0, 80)}' is not a CID; ${advice}`)
 
       const ended = await this.end(cid, signal)
       const answers = ended ?? (await this.#reports.askAll({ cids: [cid], hasChanged: false, isUrgent: false }, signal))
@@ -171,7 +172,7 @@ export class Publishing {
       const { root, unread } = await findContaining(deps, cid, answers, signal)
 
       if (root) throw stillPublished(cid, root, { hasEnded: ended !== undefined })
-      if (!ended) throw new NodeError('REF_NOT_FOUND', `${cid} is not published; ${advice}`)
+      if (!ended) throw new NodeError('REF_NOT_FOUND', advise`${cid} is not published; ${advice}`)
 
       const { unconfirmed, note } = unconfirmedOf(answers)
       const notes = [note, unread && `the publication ${unread} could not be read, and may contain it`].filter(Boolean)
@@ -224,12 +225,15 @@ export class Publishing {
       if (isAccepted(state)) return { isRenewed: state === 'renewed' }
 
       if (state === 'absent' && !isRootPublished) {
-        const advice = `members need no announcement, and '${commands.publish(`${cid}`)}' makes it public`
-        throw new NodeError('NOT_PROVIDED', `no member that answers serves ${cid} as published content; ${advice}`)
+        const advice = advise`members need no announcement, and '${commands.publish(`${cid}`)}' makes it public`
+        throw new NodeError(
+          'NOT_PROVIDED',
+          advise`no member that answers serves ${cid} as published content; ${advice}`,
+        )
       }
 
       if (clock.monotonicMs() - startedMs >= patienceMs(answers)) {
-        const why = `${cid} could not be announced: ${whyUnannounced(answers)}`
+        const why = advise`${cid} could not be announced: ${whyUnannounced(answers)}`
         throw new RoutingError('NOT_ANNOUNCED', why, { retryable: true })
       }
       await sleep(clock, settlePollMs, signal)
@@ -258,8 +262,8 @@ export class Publishing {
 
 function stillPublished(cid: CID, root: CID, { hasEnded }: { hasEnded: boolean }): NodeError {
   const own = hasEnded ? 'its own publication has ended' : 'it has no publication of its own'
-  const advice = `'${commands.unpublish(`${root}`)}' ends that`
-  return new NodeError('STILL_PUBLISHED', `${cid} stays public: ${own}, but ${root} contains it; ${advice}`)
+  const advice = advise`'${commands.unpublish(`${root}`)}' ends that`
+  return new NodeError('STILL_PUBLISHED', advise`${cid} stays public: ${own}, but ${root} contains it; ${advice}`)
 }
 
 function isAccepted(state: RecordState): boolean {

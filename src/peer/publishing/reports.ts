@@ -1,6 +1,7 @@
 // The protocol by which a member asks the others what they serve, and the conclusions from their answers. Pure.
 import * as commands from '../../advice/commands.ts'
 import type { Published } from '../../api/publishing.ts'
+import { advise, joinSentences, type Sentence } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { cid, flag, list, map, maps, maybe, message, sentence, type TypeOf, word } from '../../core/shapes.ts'
 import { NodeError } from '../home/errors.ts'
@@ -71,7 +72,7 @@ export function recordStateOf(answers: readonly Answer[]): RecordState {
 }
 
 /** Why no member has announced the question's first CID. */
-export function whyUnannounced(answers: readonly Answer[]): string {
+export function whyUnannounced(answers: readonly Answer[]): Sentence {
   const hosts = answers.map(({ report }) => report).filter((report) => report.kind === 'listening')
   if (hosts.length > 0 && hosts.every(({ hasOnlyGateway }) => hasOnlyGateway))
     return "only a gateway serves it; set 'public.listen' on a serving member"
@@ -95,7 +96,7 @@ export function servingOf(answers: readonly Answer[], at = 0): Serving {
     ...(gateways.length > 0 && { gateways }),
   }
 
-  if (hosts.length === 0) return { ...found, note: whyUnserved(answers, at) }
+  if (hosts.length === 0) return { ...found, note: String(whyUnserved(answers, at)) }
 
   const failures = answers.filter((answer) => stateOf(answer, at).kind === 'failing')
   const notes = [whyUnfindable(hosts) ?? [], ...failures.map((answer) => obstacleOf(answer, at) ?? [])].flat()
@@ -117,15 +118,17 @@ function whyUnfindable(servers: readonly Extract<Report, { kind: 'listening' }>[
   return `it is served but not announced, because no DHT has been reached; ${advice}`
 }
 
-function whyUnserved(answers: readonly Answer[], at: number): string {
-  const reasons = answers.flatMap((answer) => obstacleOf(answer, at) ?? [])
+function whyUnserved(answers: readonly Answer[], at: number): Sentence {
+  const reasons: Sentence[] = answers.flatMap((answer) => obstacleOf(answer, at) ?? [])
 
   const kinds = answers.map(({ report }) => report.kind)
   if (kinds.every((kind) => kind === 'off' || kind === 'silent'))
-    reasons.push(`run '${commands.config('public.listen', '/ip4/0.0.0.0/tcp/4001')}' on a member that others can reach`)
+    reasons.push(
+      advise`run '${commands.config('public.listen', '/ip4/0.0.0.0/tcp/4001')}' on a member that others can reach`,
+    )
 
   const verb = kinds.includes('silent') ? 'is known to serve' : 'serves'
-  return `no member ${verb} it: ${reasons.join('; ')}`
+  return advise`no member ${verb} it: ${joinSentences(reasons, '; ')}`
 }
 
 /** Undefined for a member that is not meant to serve. */

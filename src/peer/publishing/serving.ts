@@ -11,12 +11,12 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
-import { MemberReports } from './member-reports.ts'
 import type { PublicPinDeps } from './pinning.ts'
 import { PublishedReading } from './published-reading.ts'
 import type { Question, Report } from './reports.ts'
 import { hasPublicCopies } from './served-copy.ts'
 import { PublicServer } from './server.ts'
+import { ServingReports } from './serving-reports.ts'
 
 /** What the listener of `public.gateway` needs from a peer. */
 export interface PublicGatewaySource {
@@ -38,7 +38,7 @@ export interface ServingDeps
 
 export class Serving {
   readonly gateway: PublicGatewaySource
-  readonly reports: MemberReports
+  readonly reports: ServingReports
   readonly #deps: ServingDeps
   /** A server must have closed before the next one takes its port. */
   readonly #turns = new Turns()
@@ -47,7 +47,7 @@ export class Serving {
 
   constructor(deps: ServingDeps) {
     this.#deps = deps
-    this.reports = new MemberReports(deps, (question) => this.#answer(question))
+    this.reports = new ServingReports(deps, (question) => this.#answer(question))
 
     const ready = async (signal: AbortSignal): Promise<void> => {
       // In a turn, because the server may be about to be replaced.

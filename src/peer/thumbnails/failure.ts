@@ -1,11 +1,12 @@
 // Why a picture has no thumbnail. The messages name no paths, because visitors of links read them.
 import * as commands from '../../advice/commands.ts'
+import { advise } from '../../base/suggestions.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../home/errors.ts'
 import { thumbnailLimits as limits } from './limits.ts'
 
 const messages = {
-  unavailable: `this machine cannot make thumbnails; '${commands.doctor()}' says why`,
+  unavailable: advise`this machine cannot make thumbnails; '${commands.doctor()}' says why`,
   unknown: 'this file is not a picture in a supported format',
   unsupported: 'this machine has no decoder for the format of this picture',
   bytes: `this file is larger than ${formatSize(limits.inputBytesMax)}, the limit for thumbnails`,

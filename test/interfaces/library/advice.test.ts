@@ -6,6 +6,7 @@ import { option } from '../../../src/advice/option.ts'
 import { listOperations } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import { messageFor } from '../../../src/api/reword.ts'
+import { advise, type Sentence } from '../../../src/base/suggestions.ts'
 import { PotluckError } from '../../../src/index.ts'
 import { describeForApi } from '../../../src/interfaces/http/replies.ts'
 import { configKeys } from '../../../src/peer/home/config.ts'
@@ -13,14 +14,14 @@ import { NodeError, RelayedError } from '../../../src/peer/home/errors.ts'
 import { readTracked, trackedPaths } from '../../tidy/source.ts'
 import { temporary } from './peers.ts'
 
-const errorWith = (message: string): NodeError => new NodeError('REQUEST_INVALID', message)
+const errorWith = (message: Sentence): NodeError => new NodeError('REQUEST_INVALID', message)
 
 test('every suggested command that has an operation becomes a call', () => {
   const { program: _program, inHome: _inHome, ...suggested } = commands
   const onlyInShell = /^(start|secret$|namePolicyForAll$|kitRestoreFromPaper$)/
 
   for (const [name, make] of Object.entries(suggested)) {
-    const error = errorWith(`run '${make('X', 'X', 'X')}' first`)
+    const error = errorWith(advise`run '${make('X', 'X', 'X')}' first`)
     if (onlyInShell.test(name)) {
       assert.equal(messageFor('library', error), error.message)
       continue
@@ -52,10 +53,8 @@ test('every suggested option exists', async () => {
 
 test('operands and flags become arguments, and names that look like flags stay', () => {
   const error = errorWith(
-    `'a --force' and b--force: '${commands.restoreSnapshot('my photos', '7')}', or use ${option('force')}`,
+    advise`'a --force' and b--force: '${commands.restoreSnapshot('my photos', '7')}', or use ${option('force')}`,
   )
-  // An error keeps its suggestions, however many are made before it is reported.
-  for (let count = 0; count < 100; count++) commands.pinRm(`${count}`)
 
   assert.equal(
     messageFor('library', new NodeError('REQUEST_INVALID', `failed: ${error.message}`, { cause: error })),
@@ -63,15 +62,16 @@ test('operands and flags become arguments, and names that look like flags stay',
   )
 })
 
-test('advice that is made once is still reworded after many suggestions with IDs', () => {
-  const advice = [commands.config('hub.links', 'true'), commands.folderPurge('BUCKET', '.')]
-  for (let count = 0; count < 2_000; count++) commands.rotateExclude(`12D3KooW${count}`)
+test("a suggestion passes through other advice, and a user's text that equals one stays", () => {
+  const advice = advise`run '${commands.gc()}'`
+  const typed = `'${commands.pinLs()}' ${option('force')}`
 
-  for (const text of advice) assert.match(messageFor('library', errorWith(`run '${text}'`)), /^run 'peer\./)
+  const message = messageFor('library', errorWith(advise`no ${typed} here; ${advice}`))
+  assert.equal(message, "no 'potluck pin ls' --force here; run 'peer.gc()'")
 })
 
 test('the HTTP API names the route, and its client for commands shows the command', () => {
-  const error = errorWith(`see '${commands.pinLsRemoved()}'`)
+  const error = errorWith(advise`see '${commands.pinLsRemoved()}'`)
   const sent = describeForApi(error)
 
   assert.equal(sent.message, `see 'POST /api/v1/pin/ls {"removed": true}'`)

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../../advice/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockWriter } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
@@ -144,7 +145,10 @@ function requireOutsideHome(path: string, realTarget: string, home: string | und
 function requireAddable(path: string, stats: Stats | undefined): Stats {
   if (!stats) throw new FilesError('FILE_CHANGED', `'${path}' vanished while it was being added`)
   if (!stats.isFile() && !stats.isDirectory())
-    throw new FilesError('SPECIAL_FILE', `'${path}' is a device, a pipe or a socket; ${contentAdvice.pipeIntoAdd}`)
+    throw new FilesError(
+      'SPECIAL_FILE',
+      advise`'${path}' is a device, a pipe or a socket; ${contentAdvice.pipeIntoAdd}`,
+    )
   return stats
 }
 

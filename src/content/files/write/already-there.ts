@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Random } from '../../../base/random.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { codecs, matches } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
@@ -65,7 +66,7 @@ export async function requireOverwritable(path: string, stats: Stats, { overwrit
   if (!overwrite)
     throw new FilesError(
       'TARGET_EXISTS',
-      `'${path}' is already there with other content; it is replaced only with ${option('overwrite')}`,
+      advise`'${path}' is already there with other content; it is replaced only with ${option('overwrite')}`,
     )
 }
 

@@ -4,6 +4,7 @@ import { stat } from 'node:fs/promises'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { platform } from '../../../base/platform.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { diskError, FilesError } from '../errors.ts'
 import { diffTrees, isSameContent, type Tree } from '../read/diff.ts'
 import { contentOf, linksIn } from '../read/list.ts'
@@ -22,7 +23,7 @@ export interface Versions {
 /** How many names of a version are looked up to tell whether a directory has anything to do with it. */
 const sampleSize = 8
 
-const remedy = `get all of the content, without ${option('since')}`
+const remedy = advise`get all of the content, without ${option('since')}`
 
 /** `isResumed`: this very update was interrupted. Throws NOT_DIRECTORY, NOT_FOUND_PATH and TARGET_EXISTS. */
 export async function requireOldVersion(
@@ -33,7 +34,7 @@ export async function requireOldVersion(
   for (const { reader, root } of [before, after]) {
     const { type } = contentOf(unixfsOf(await reader.get(root, options)))
     if (type !== 'directory')
-      throw new FilesError('NOT_DIRECTORY', `${option('since')} needs directories, and ${root} is none`)
+      throw new FilesError('NOT_DIRECTORY', advise`${option('since')} needs directories, and ${root} is none`)
   }
   await requireDirectory(path)
 
@@ -44,13 +45,13 @@ export async function requireOldVersion(
   const isExpected = !last || (last.isDone && (hadSameTarget || isSameContent(last.root, before.root)))
   if (isExpected) {
     if ((await resembles(before, path, options)) || (await resembles(after, path, options))) return { isResumed }
-    throw new FilesError('TARGET_EXISTS', `'${path}' does not have ${before.root}; ${remedy}`)
+    throw new FilesError('TARGET_EXISTS', advise`'${path}' does not have ${before.root}; ${remedy}`)
   }
 
   // The record is outdated if another program has brought the directory to the old version.
   if (await isExactly(before, path, options)) return { isResumed }
   const found = last.isDone ? `it was last brought to ${last.root}` : `the get of ${last.root} has not finished there`
-  throw new FilesError('TARGET_EXISTS', `'${path}' does not have ${before.root}: ${found}; ${remedy}`)
+  throw new FilesError('TARGET_EXISTS', advise`'${path}' does not have ${before.root}: ${found}; ${remedy}`)
 }
 
 async function requireDirectory(path: string): Promise<void> {
@@ -58,7 +59,7 @@ async function requireDirectory(path: string): Promise<void> {
   const stats = await stat(path).catch((error: unknown) => {
     const failure = diskError(error, 'update', path)
     if (failure.code !== 'NOT_FOUND_PATH') throw failure
-    throw new FilesError('NOT_FOUND_PATH', `there is no directory '${path}' to update; first ${remedy}`)
+    throw new FilesError('NOT_FOUND_PATH', advise`there is no directory '${path}' to update; first ${remedy}`)
   })
   if (!stats.isDirectory()) throw new FilesError('NOT_DIRECTORY', `cannot update '${path}': it is not a directory`)
 }

@@ -12,6 +12,7 @@ import { codeOf } from '../../../base/errors.ts'
 import { keepFirstError } from '../../../base/failures.ts'
 import { bytesOfName } from '../../../base/name-bytes.ts'
 import { platform } from '../../../base/platform.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { limits } from '../../../core/limits.ts'
 import type { TableOperation } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
@@ -248,11 +249,10 @@ class Update {
     const named = blocked.slice(0, blockedNamedMax).map(({ path }) => `'${path}'`)
     const others = blocked.length > named.length ? ` and ${blocked.length - named.length} more` : ''
     const canReplace = blocked.some(({ found, after }) => found === 'other' && after!.type !== 'directory')
-    const alternative = canReplace ? `, or replace files by files with ${option('overwrite')}` : ''
+    const alternative = canReplace ? advise`, or replace files by files with ${option('overwrite')}` : ''
     throw new FilesError(
       'TARGET_EXISTS',
-      `what you have added or changed is in the way at ${named.join(', ')}${others}; everything else was written. ` +
-        `Move it away and repeat${alternative}`,
+      advise`what you have added or changed is in the way at ${named.join(', ')}${others}; everything else was written. Move it away and repeat${alternative}`,
     )
   }
 

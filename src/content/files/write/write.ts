@@ -15,6 +15,7 @@ import { codeOf } from '../../../base/errors.ts'
 import { keepFirstError } from '../../../base/failures.ts'
 import type { Random } from '../../../base/random.ts'
 import { Slots } from '../../../base/slots.ts'
+import { advise } from '../../../base/suggestions.ts'
 import type { Block } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
@@ -310,10 +311,10 @@ class TreeWriter implements AsyncDisposable {
     if (this.#options.removeObstacle) throw new BlockedError(path)
 
     const obstacle = stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'
-    const remedy = `if it is your own, move it away; if an earlier get wrote it, use ${option('delete')}`
+    const remedy = advise`if it is your own, move it away; if an earlier get wrote it, use ${option('delete')}`
     throw new FilesError(
       'TARGET_EXISTS',
-      `cannot create the directory '${path}': ${obstacle} is in its place; ${remedy}`,
+      advise`cannot create the directory '${path}': ${obstacle} is in its place; ${remedy}`,
     )
   }
 

@@ -1,6 +1,7 @@
 // What both rounds of a ballot (compare-and-set.ts) have in common: which members vote on a key, and what follows from
 // the outcome of their vote.
 import { option } from '../../../advice/option.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import { RecordsError } from '../errors.ts'
 import { strictLimits } from '../limits.ts'
@@ -54,14 +55,14 @@ function tooFewVoters(
   { key, change }: Operation,
   layout: Layout,
   missed: Quorum & { votes: number },
-  advice: string,
+  advice: Sentence,
 ): RecordsError {
   const what = change ? 'write' : 'read'
   const counts = `needs ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
   const doubt = change?.wasProposed ? ' (it may still take effect)' : ''
   const mayBePlain = change?.isConditional === false && !strictPolicyOf(layout.policies, key)
-  const alternative = mayBePlain ? `. You can also write without ${option('strict')}` : ''
+  const alternative = mayBePlain ? advise`. You can also write without ${option('strict')}` : ''
 
-  const sentence = `this ${what} ${counts}${doubt}; ${advice}${alternative}`
+  const sentence = advise`this ${what} ${counts}${doubt}; ${advice}${alternative}`
   return new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
 }

@@ -1,6 +1,7 @@
 // The errors of strict operations for which too few members are available. Each says which members are missing, and
 // what the user can do.
 import * as quorumAdvice from '../../../advice/quorum.ts'
+import { advise } from '../../../base/suggestions.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted } from '../../../core/units.ts'
 import type { RecordsError } from '../errors.ts'
@@ -26,7 +27,7 @@ export function requireCompleteListing(deps: ProposerDeps, unreached: readonly P
 
   const advice = absenceAdvice(deps, missing)
   throw unavailable(
-    `${counted(missing.length, 'member')} did not answer; ${advice}. These names have a strict policy; -r one lists possibly stale values`,
+    advise`${counted(missing.length, 'member')} did not answer; ${advice}. These names have a strict policy; -r one lists possibly stale values`,
   )
 }
 
@@ -36,6 +37,6 @@ export function noLayoutError(deps: ProposerDeps): RecordsError {
   const absent = members.map(({ peer }) => peer).filter((peer) => membership.member(peer)?.liveness !== 'alive')
   const names = absent.length > 0 ? labels.list(absent) : undefined
   return unavailable(
-    `strict operations start once all members have been online together; ${quorumAdvice.startFounders(names)}`,
+    advise`strict operations start once all members have been online together; ${quorumAdvice.startFounders(names)}`,
   )
 }

@@ -30,7 +30,7 @@ export function votingOf(deps: VoterDeps, isLayoutCurrent: () => boolean): Votin
   const absentCountIn = (peers: readonly PeerId[]): number => peers.filter((peer) => absent.includes(peer)).length
   const isEnough = quorums.every((quorum) => absentCountIn(quorum.voters) <= quorum.absentMax)
   if (isEnough) return { ...common, state: 'available' }
-  return { ...common, state: 'waiting', advice: absenceAdvice(deps, absent) }
+  return { ...common, state: 'waiting', advice: String(absenceAdvice(deps, absent)) }
 }
 
 /** A voter is replaced only if the others can choose the next layout, and can hand over each of its partitions. */

@@ -1,6 +1,7 @@
 // Determines which members vote, and which are missing when too few of them are online. A *sleeper* (a machine that is
 // often off) gets no vote as long as another member offers space and is always on. Pure.
 import * as quorumAdvice from '../../../advice/quorum.ts'
+import type { Sentence } from '../../../base/suggestions.ts'
 import { type Member, sleepersOf, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -84,7 +85,7 @@ function doAllSleep(members: View['members']): boolean {
 }
 
 /** The advice for an operation that was refused because `peers` did not answer. */
-export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonly PeerId[]): string {
+export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonly PeerId[]): Sentence {
   const absent = peers.flatMap((peer) => membership.member(peer) ?? []).filter(({ state }) => state !== 'left')
   const online = absent.filter(({ liveness }) => liveness === 'alive')
 

@@ -5,6 +5,7 @@ import { sep } from 'node:path'
 import * as diskAdvice from '../../../advice/disks.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { spareOf } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
 import { diskTags, homeTag } from '../file-ids.ts'
@@ -149,7 +150,7 @@ function requireNoPathConflict(
   { knownDisk, otherAtPath }: { knownDisk: StoreDisk | undefined; otherAtPath: StoreDisk | undefined },
 ): void {
   if (otherAtPath && !knownDisk)
-    throw refused(`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
+    throw refused(advise`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
 
   if (knownDisk?.isReadable && knownDisk.place.path !== path)
     throw refused(
@@ -177,7 +178,7 @@ async function requireOwnMarker({ disks, host }: AddingDeps, path: string, marke
 
 function requireNotNested({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
   if (isInside(path, host.home))
-    throw refused(`${path} is inside potluck's home directory; ${diskAdvice.addHome(host.home)}`)
+    throw refused(advise`${path} is inside potluck's home directory; ${diskAdvice.addHome(host.home)}`)
 
   const others = disks.all().filter((disk) => disk !== self && disk !== disks.home)
   for (const { place } of others) {
@@ -194,7 +195,7 @@ export function isInside(path: string, directory: string): boolean {
   return path !== directory && path.startsWith(prefix)
 }
 
-export function refused(why: string): StoreError {
+export function refused(why: Sentence): StoreError {
   return new StoreError('DISK_REFUSED', why)
 }
 

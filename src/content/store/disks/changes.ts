@@ -13,6 +13,7 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { handledElsewhere } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
+import { advise } from '../../../base/suggestions.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { StoreError } from '../errors.ts'
 import { storeTimes } from '../limits.ts'
@@ -151,12 +152,17 @@ export class DiskChanges {
     // A path that cannot be resolved is reported as unknown below.
     const disk = diskAt(given) ?? diskAt(await host.realPath(given).catch(() => undefined))
     if (!disk)
-      throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; ${diskAdvice.list}`)
+      throw new StoreError(
+        'DISK_UNKNOWN',
+        advise`${given} is not one of potluck's disks on this machine; ${diskAdvice.list}`,
+      )
 
     const hasOtherDisks = disks.all().length !== 1 || disks.areUsed
     const isOnlyPlace = disk === disks.home && !hasOtherDisks
     if (isOnlyPlace)
-      throw refused(`potluck's home directory is the only place where this machine stores data; ${diskAdvice.addFirst}`)
+      throw refused(
+        advise`potluck's home directory is the only place where this machine stores data; ${diskAdvice.addFirst}`,
+      )
     return disk
   }
 
@@ -167,7 +173,7 @@ export class DiskChanges {
     const lostBytes = disks.usedBytes(disk)
     if (!lost)
       throw refused(
-        `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; ${diskAdvice.reconnectOrAbandon(path)}`,
+        advise`${path} is ${stateWords[disk.state]}, so nothing can be moved from it; ${diskAdvice.reconnectOrAbandon(path)}`,
       )
 
     for await (const blocks of blocksOn(this.#deps, disk)) {

@@ -9,6 +9,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { Listeners } from '../../../base/listeners.ts'
 import type { Log } from '../../../base/log.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { Turns } from '../../../base/turns.ts'
 import { times } from '../../../core/times.ts'
 import type { BlockFiles } from '../block-files.ts'
@@ -247,7 +248,7 @@ export class Disks {
     if (disk) return disk
 
     const reasons = this.assigned().map(({ place, state }) => `${place.path} is ${stateWords[state]}`)
-    const sentence = `no disk can take more blocks: ${reasons.join(', ')}; ${diskAdvice.makeRoom}`
+    const sentence = advise`no disk can take more blocks: ${reasons.join(', ')}; ${diskAdvice.makeRoom}`
     throw new StoreError('STORE_FULL', sentence, { retryable: true })
   }
 

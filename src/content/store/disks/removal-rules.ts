@@ -1,6 +1,7 @@
 // Works out what a disk's removal means for the other disks: whether they have room for its blocks, and what the
 // registry lists afterwards. Nothing here changes the store.
 import * as diskAdvice from '../../../advice/disks.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { formatSize } from '../../../core/units.ts'
 import { spareOf } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
@@ -31,7 +32,7 @@ export function requireRoom(disks: Disks, disk: StoreDisk): void {
 
   throw new StoreError(
     'STORE_FULL',
-    `${disk.place.path} was not removed: its blocks need ${formatSize(needBytes)}, and the remaining disks have room for ${formatSize(spareBytes)}; ${diskAdvice.makeRoomForRemoval}`,
+    advise`${disk.place.path} was not removed: its blocks need ${formatSize(needBytes)}, and the remaining disks have room for ${formatSize(spareBytes)}; ${diskAdvice.makeRoomForRemoval}`,
   )
 }
 

@@ -7,6 +7,7 @@
 import { dirname, join, sep } from 'node:path'
 import * as syncAdvice from '../../../advice/sync.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { joinNormalized } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
 import { longNamesIn } from '../../map/names.ts'
@@ -75,7 +76,7 @@ export class Root {
       this.#verified.delete('')
       throw new FoldersError(
         'FOLDER_PAUSED',
-        `'${this.path}' is not there; is its disk connected? ${syncAdvice.relocateOrRestore}`,
+        advise`'${this.path}' is not there; is its disk connected? ${syncAdvice.relocateOrRestore}`,
       )
     }
 
@@ -83,7 +84,7 @@ export class Root {
     if (!(await this.isSame('', rootIdentity, diskStat)))
       throw new FoldersError(
         'FOLDER_PAUSED',
-        `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${syncAdvice.relocateOrRestore}`,
+        advise`'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${syncAdvice.relocateOrRestore}`,
       )
 
     if (rootIdentity?.device !== diskStat.device || rootIdentity.fingerprint !== diskStat.fingerprint)

@@ -6,6 +6,7 @@
 // and `wanted` (a change from another machine that is queued for this disk).
 import * as syncAdvice from '../../../advice/sync.ts'
 import { chunksOf } from '../../../base/parallel.ts'
+import { advise } from '../../../base/suggestions.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
@@ -184,5 +185,5 @@ export function pathsWithin(paths: Iterable<string>, chosen: readonly string[] |
 }
 
 export function heldHere(path: string): FoldersError {
-  return new FoldersError('FOLDER_PAUSED', `'${path}' is held ${syncAdvice.untilHolderDecides}`)
+  return new FoldersError('FOLDER_PAUSED', advise`'${path}' is held ${syncAdvice.untilHolderDecides}`)
 }

@@ -4,6 +4,7 @@
 // `exclusions.selected` has the paths to which remote changes are written. `exclusions.tracked` has those at which
 // local changes are reported: the selected paths, and deselected ones until their files are removed.
 import * as syncAdvice from '../../../advice/sync.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
 import type { FolderMode, SelectionKeeper } from '../../types.ts'
@@ -73,7 +74,7 @@ export class SelectionMoves {
     const isSelected = await this.#select([...added])
     if (isSelected) return [...pathsToScan]
 
-    const why = `too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...pathsToScan][0]!)}`
+    const why = advise`too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...pathsToScan][0]!)}`
     throw new FoldersError('FOLDER_PAUSED', why)
   }
 

@@ -8,6 +8,7 @@ import * as commands from '../../../advice/commands.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { systemRandom } from '../../../base/random.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { hostsFor, isLoopback, opensFor } from '../../../peer/devices/addresses.ts'
 import type { DeviceListener, ListenerRequest, Reach } from '../../../peer/devices/devices.ts'
 import type { Config } from '../../../peer/home/config.ts'
@@ -127,7 +128,7 @@ async function listenOnOne(app: FastifyInstance, host: string, ports: readonly n
       const why = isTaken ? 'the port is in use' : sentenceOf(error)
       throw new NodeError(
         'API_FAILED',
-        `cannot listen for devices on ${host}:${port}: ${why}; '${commands.configDevices('HOST:PORT')}' sets another address`,
+        advise`cannot listen for devices on ${host}:${port}: ${why}; '${commands.configDevices('HOST:PORT')}' sets another address`,
       )
     }
   }

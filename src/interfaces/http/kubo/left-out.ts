@@ -1,7 +1,8 @@
 // What to use instead of the commands of Kubo's RPC that potluck leaves out. Pure.
 import * as commands from '../../../advice/commands.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 
-export const insteadOfFiles = `potluck has no mutable file tree: add the whole directory again, or keep files in a folder with '${commands.folderShare()}'`
+export const insteadOfFiles = advise`potluck has no mutable file tree: add the whole directory again, or keep files in a folder with '${commands.folderShare()}'`
 export const insteadOfDirectPins =
   'potluck has no direct pins: pin recursively, which is the same for a block without links'
 
@@ -22,7 +23,7 @@ const alternatives = new Map(
 )
 
 /** Undefined if potluck has nothing in the place of this command. */
-export function alternativeTo(command: string): string | undefined {
+export function alternativeTo(command: string): Sentence | undefined {
   const [group = '', subgroup = ''] = command.split('/')
   return alternatives.get(`${group}/${subgroup}`) ?? alternatives.get(group)
 }

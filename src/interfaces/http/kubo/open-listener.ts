@@ -4,6 +4,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import * as commands from '../../../advice/commands.ts'
 import { systemClock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import type { Caller } from '../../../peer/kubo/deps.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import type { Drain } from '../drain.ts'
@@ -38,10 +39,10 @@ export async function openKuboApi(
 }
 
 /** Without a login, only these headers keep out a web page, also one whose name resolves to this machine. Pure. */
-function refusalOf(headers: IncomingHttpHeaders): string | undefined {
+function refusalOf(headers: IncomingHttpHeaders): Sentence | undefined {
   if (!isLoopbackHost(headers.host)) return 'this port answers to loopback names only, such as 127.0.0.1'
   if (isForwarded(headers))
-    return `this port is not served through a reverse proxy; use '${commands.config('api.remote')}'`
+    return advise`this port is not served through a reverse proxy; use '${commands.config('api.remote')}'`
 
   const isFromBrowser = ['origin', 'referer', 'sec-fetch-site'].some((name) => headers[name] !== undefined)
   return isFromBrowser ? 'this port does not answer web pages' : undefined

@@ -1,6 +1,7 @@
 // Decides who may call a command of Kubo's RPC. A caller has the API token or an access key, and is either on this
 // machine or at the listener `api.remote`.
 import * as commands from '../../../advice/commands.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { type ForeignCall, requireWriter } from '../foreign-call.ts'
 import type { Command } from './command.ts'
@@ -28,13 +29,15 @@ export function requireNamedKeys(call: ForeignCall): void {
   requireLocal(call)
   if (mayUseNamedKeys(call)) return
 
-  throw denied(`a cluster's IPNS keys need the API token, or a key from '${commands.keyCreateForPublishing('NAME')}'`)
+  throw denied(
+    advise`a cluster's IPNS keys need the API token, or a key from '${commands.keyCreateForPublishing('NAME')}'`,
+  )
 }
 
 function requireLocal({ caller }: ForeignCall): void {
   if (caller.isRemote) throw denied('this command is offered only to programs on the same machine')
 }
 
-function denied(why: string): NodeError {
+function denied(why: Sentence): NodeError {
   return new NodeError('ACCESS_DENIED', why)
 }

@@ -1,5 +1,7 @@
 // `files/stat` of Kubo's RPC, which describes a file or directory. It takes only /ipfs and /ipns paths, because potluck
 // has no mutable file tree.
+
+import { advise } from '../../../base/suggestions.ts'
 import { localityOf, type Stat, statAt } from '../../../peer/kubo/stat.ts'
 import { invalid } from '../foreign-call.ts'
 import type { Call, Command } from './command.ts'
@@ -12,7 +14,7 @@ export const statCommand: Command = { args: [1, 1], options: 'format hash size w
 
 async function stat(call: Call): Promise<object> {
   const path = call.args[0]!
-  if (!/^\/ip[fn]s\//.test(path)) throw invalid(`the path must begin with /ipfs/; ${insteadOfFiles}`)
+  if (!/^\/ip[fn]s\//.test(path)) throw invalid(advise`the path must begin with /ipfs/; ${insteadOfFiles}`)
   const showsLocality = call.options.flag('with-local')
 
   const found = await statAt(call, path)

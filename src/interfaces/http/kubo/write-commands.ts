@@ -1,6 +1,8 @@
 // The commands of Kubo's RPC that store content. Results are sent only once everything is stored and, if requested,
 // pinned. `options.only` returns an option's value, and throws unless it is one of those listed. It is often called
 // just for that check.
+
+import { advise } from '../../../base/suggestions.ts'
 import { codecs, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import {
@@ -133,7 +135,7 @@ async function* add(call: Call): AsyncGenerator<object> {
   const { options } = call
   for (const name of ['nocopy', 'fscache', 'fast-provide-wait']) options.onlyFlag(name, false)
 
-  if (options.text('to-files')) throw invalid(`option "to-files" is not supported; ${insteadOfFiles}`)
+  if (options.text('to-files')) throw invalid(advise`option "to-files" is not supported; ${insteadOfFiles}`)
 
   const rules = attributeRulesOf(options)
   const onlyHash = options.flag('only-hash') ?? false

@@ -6,6 +6,7 @@ import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import * as commands from '../../../advice/commands.ts'
 import { systemClock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { version } from '../../../peer/home/version.ts'
 import type { Caller } from '../../../peer/kubo/deps.ts'
@@ -79,7 +80,10 @@ function byApiKey(peer: LocalPeer): Authenticate {
   return async (request, response) => {
     const caller = await logins.callerOf(request, response)
     if (!caller.isApi)
-      throw new NodeError('ACCESS_DENIED', `the remote API needs a key from '${commands.keyCreateForApi('NAME')}'`)
+      throw new NodeError(
+        'ACCESS_DENIED',
+        advise`the remote API needs a key from '${commands.keyCreateForApi('NAME')}'`,
+      )
 
     // Turn off nginx's buffering, which would delay watches and progress.
     response.setHeader('x-accel-buffering', 'no')

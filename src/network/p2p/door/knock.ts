@@ -66,7 +66,7 @@ export async function knock({ clock, log }: { clock: Clock; log: Log }, options:
     log.debug(`connecting from outside the cluster to ${address} failed: ${sentenceOf(error)}`)
     if (error instanceof NetError) {
       const route = usesRendezvous ? 'the rendezvous' : address
-      throw new NetError(error.code, `cannot use ${route}: ${error.message}`)
+      throw new NetError(error.code, `cannot use ${route}: ${error.message}`, { cause: error })
     }
     throw new NetError('DIAL_FAILED', dialFailure(error, `${address}`).message, { retryable: true, cause: error })
   }

@@ -3,6 +3,7 @@
 // chat program would fetch that for a preview.
 import { multiaddr } from '@multiformats/multiaddr'
 import * as ticketAdvice from '../../../advice/tickets.ts'
+import type { Sentence } from '../../../base/suggestions.ts'
 import { hasInvite, ticketStart, withoutMarkup } from '../../../core/input/pasted-message.ts'
 import { limits } from '../../../core/limits.ts'
 import {
@@ -102,6 +103,6 @@ function severalTickets(): NetError {
   return invalid('this text has several tickets: paste only the one to use')
 }
 
-function invalid(sentence: string): NetError {
+function invalid(sentence: Sentence): NetError {
   return new NetError('TICKET_INVALID', sentence)
 }

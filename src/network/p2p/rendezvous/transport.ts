@@ -19,6 +19,7 @@ import { sentenceOf } from '../../../base/errors.ts'
 import { abandoned } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isRendezvous, parseRendezvous, rendezvousAddress } from '../../../core/rendezvous.ts'
@@ -165,7 +166,7 @@ export class RendezvousTransport implements Transport {
   }
 
   createListener(): Listener {
-    throw new NetError('LISTEN_FAILED', `cannot listen on a rendezvous address; ${networkAdvice.seeRendezvous}`)
+    throw new NetError('LISTEN_FAILED', advise`cannot listen on a rendezvous address; ${networkAdvice.seeRendezvous}`)
   }
 
   /**

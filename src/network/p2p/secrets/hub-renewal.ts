@@ -18,6 +18,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { ByteReader, varintBytes } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -94,7 +95,7 @@ export function renewed(
   const hasKey = sameBytes(networkKey, currentSecrets.current.bytes)
   // Confirm a key that is in force to anybody who has it. A member that this hub does not know would else keep sending it.
   if (hasKey && !isTrusted) return currentSecrets
-  if (!isTrusted) throw refused(`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
+  if (!isTrusted) throw refused(advise`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
 
   const withAwaited = (previous: PreviousSecret): PreviousSecret => {
     const named = awaitedWith(previous.secret)

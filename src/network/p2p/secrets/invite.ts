@@ -5,6 +5,7 @@
 import * as dagCbor from '@ipld/dag-cbor'
 import * as inviteAdvice from '../../../advice/invites.ts'
 import * as ticketAdvice from '../../../advice/tickets.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { isLoopback } from '../../../core/address.ts'
 import { hasTicket, withoutMarkup } from '../../../core/input/pasted-message.ts'
 import { limits } from '../../../core/limits.ts'
@@ -138,7 +139,9 @@ export function decodeInvite(message: string): Invite | RoleInvite {
   const [first, ...others] = starts.map((start) => decodeAt(text, start))
   if (!first) {
     if (hasTicket(text)) throw invalid(ticketAdvice.notAnInvite)
-    throw invalid(`this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; ${inviteAdvice.print}`)
+    throw invalid(
+      advise`this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; ${inviteAdvice.print}`,
+    )
   }
 
   if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(severalInvites)
@@ -193,6 +196,6 @@ function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
   return invite
 }
 
-function invalid(sentence: string): NetError {
+function invalid(sentence: Sentence): NetError {
   return new NetError('INVITE_INVALID', sentence)
 }

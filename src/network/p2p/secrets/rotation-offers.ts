@@ -1,6 +1,7 @@
 // The messages with which two members find out whose cluster secret is newer, and pass it on. rotation.ts sends and
 // answers them.
 import * as dagCbor from '@ipld/dag-cbor'
+import type { Sentence } from '../../../base/suggestions.ts'
 import { bytes, count, exactBytes, flag, map, maybe, message } from '../../../core/shapes.ts'
 import { NetError } from '../errors.ts'
 import { rotationOf } from './rotation-message.ts'
@@ -28,6 +29,6 @@ export function ownRank(ownSecrets: Secrets): Rank {
   return rankOf({ generation: ownSecrets.generation, secret: ownSecrets.current.bytes, excluded, secretHash })
 }
 
-export function refused(sentence: string): NetError {
+export function refused(sentence: Sentence): NetError {
   return new NetError('ROTATION_REFUSED', sentence)
 }

@@ -13,6 +13,7 @@ import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import type { Random } from '../../../base/random.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { Turns } from '../../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { openCalls } from '../../../core/calls/calls.ts'
@@ -244,7 +245,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     requireRight(this.#ledger, membership.self, 'replaceSecret')
     if (ownSecrets?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
-    if (request.exclude.includes(membership.self)) throw refused(`a peer cannot exclude itself; ${memberAdvice.leave}`)
+    if (request.exclude.includes(membership.self))
+      throw refused(advise`a peer cannot exclude itself; ${memberAdvice.leave}`)
 
     const generation = Math.max(ownSecrets.generation, ...this.#refusedGenerations.values()) + 1
     const rotation = nextRotation(this.#deps, this.#ledger, { ownSecrets, request, generation })

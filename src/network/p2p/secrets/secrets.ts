@@ -9,6 +9,7 @@
 import { compare as compareBytes } from 'uint8arrays/compare'
 import * as inviteAdvice from '../../../advice/invites.ts'
 import { sameBytes } from '../../../base/bytes.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { sha256 } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
@@ -76,7 +77,7 @@ export function inviteLine(
   if (current.kind !== 'member' && !hub)
     throw new NetError(
       'NOT_A_MEMBER',
-      `a hub cannot create invites for members because it has no cluster secret; ${inviteAdvice.createOnMember}`,
+      advise`a hub cannot create invites for members because it has no cluster secret; ${inviteAdvice.createOnMember}`,
     )
 
   const key: Invite['key'] = hub

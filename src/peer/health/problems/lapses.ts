@@ -4,6 +4,7 @@
 
 import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -104,7 +105,7 @@ export class Lapses {
     if (!formerKeeper)
       throw new NodeError(
         'REQUEST_INVALID',
-        `only an alert about a lost off-site copy can be dismissed, and there is none with this ID; '${commands.status()}' says how to fix each problem`,
+        advise`only an alert about a lost off-site copy can be dismissed, and there is none with this ID; '${commands.status()}' says how to fix each problem`,
       )
 
     // A dismissal covers only offers of space with a lower incarnation, so it must exceed that of the last offer.

@@ -2,6 +2,7 @@
 // A name that matches both a machine and a zone means the machine.
 import * as commands from '../../../advice/commands.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { siteOf, siteOfZone } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -26,7 +27,10 @@ export function subjectOf(
 
     const zoneSubject = zoneNamed(online, zone)
     if (!zoneSubject)
-      throw new NodeError('REF_NOT_FOUND', `no machine is in zone '${zone}'; '${commands.members()}' shows the zones`)
+      throw new NodeError(
+        'REF_NOT_FOUND',
+        advise`no machine is in zone '${zone}'; '${commands.members()}' shows the zones`,
+      )
     return zoneSubject
   }
 

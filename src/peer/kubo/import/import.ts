@@ -8,6 +8,7 @@ import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { FingerprintSet, seededHash } from '../../../content/store/mark-sets.ts'
 import { type Block, keyOfBlock } from '../../../core/block.ts'
 import { requireRight } from '../../../core/rights.ts'
@@ -102,7 +103,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
 
 function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; isAlone: boolean; publishes: boolean }): string[] {
   const notes: string[] = []
-  if (facts.swarm !== 'public') notes.push(swarmWarning(facts.swarm))
+  if (facts.swarm !== 'public') notes.push(String(swarmWarning(facts.swarm)))
   if (facts.hasExpiry && facts.isAlone) notes.push('pins do not expire in the open network')
   if (facts.hasExpiry && facts.publishes) notes.push('a pin that expires stays public until it is unpublished')
 
@@ -110,8 +111,10 @@ function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; isAlone: boolean; pu
 }
 
 function contradiction({ isAlone }: { isAlone: boolean }): NodeError {
-  const why = isAlone ? 'a peer of the open network serves all its pins' : `${option('publish')} makes them public`
-  return new NodeError('REQUEST_INVALID', `the pins cannot stay private, because ${why}`)
+  const why = isAlone
+    ? 'a peer of the open network serves all its pins'
+    : advise`${option('publish')} makes them public`
+  return new NodeError('REQUEST_INVALID', advise`the pins cannot stay private, because ${why}`)
 }
 
 /** Counts the pins that no member serves. One publication gives the note, since every serving member serves all. */
@@ -134,9 +137,9 @@ async function servingOf(
   return { unserved: unserved.size, notes: firstNote === undefined ? [] : [firstNote] }
 }
 
-function swarmWarning(swarm: Swarm): string {
+function swarmWarning(swarm: Swarm): Sentence {
   const finding = swarm === 'private' ? 'this Kubo is in a private swarm' : 'this Kubo may be in a private swarm'
-  return `${finding}, and its content would become public; ${option('yes')} confirms that`
+  return advise`${finding}, and its content would become public; ${option('yes')} confirms that`
 }
 
 async function existingPins({ pinning }: ImportDeps, options: Abortable): Promise<Map<string, ExistingPin>> {

@@ -3,6 +3,7 @@
 
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { indexRow } from '../../../content/records/rows.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -28,7 +29,7 @@ export function requireNoReadableContent(store: Pick<Store, 'table' | 'pins'>): 
 
   throw new NodeError(
     'IN_CLUSTER',
-    `this invite is for a storage machine, which could no longer read the ${contentKinds.join(' and ')} in this home directory; join with a new directory as ${option('home')}`,
+    advise`this invite is for a storage machine, which could no longer read the ${contentKinds.join(' and ')} in this home directory; join with a new directory as ${option('home')}`,
   )
 }
 
@@ -45,6 +46,6 @@ export async function requireNoPrivateFolders(own: OwnLedger | undefined, option
 
   throw new NodeError(
     'IN_CLUSTER',
-    `this machine is the only reader of a private folder, which cannot move to another cluster; invite the other machine from here, or join with a new directory as ${option('home')}`,
+    advise`this machine is the only reader of a private folder, which cannot move to another cluster; invite the other machine from here, or join with a new directory as ${option('home')}`,
   )
 }

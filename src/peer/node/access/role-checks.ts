@@ -4,6 +4,7 @@
 import * as commands from '../../../advice/commands.ts'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { groupPrefix, type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { CoreError } from '../../../core/block.ts'
 import { acceptPartial, Inconclusive, pagesBelow } from '../../../core/inconclusive.ts'
@@ -15,7 +16,7 @@ import type { Components } from '../assemble.ts'
 type Cluster = Pick<Components, 'members' | 'ledger' | 'records' | 'pins'> & { folders: AllFolders | undefined }
 type Readers = Pick<Cluster, 'ledger' | 'folders'>
 
-const refused = (sentence: string): CoreError => new CoreError('ROLE_REFUSED', sentence)
+const refused = (sentence: Sentence): CoreError => new CoreError('ROLE_REFUSED', sentence)
 
 /** Throws ROLE_REFUSED. */
 export async function requireMayLeave(cluster: Readers & Pick<Cluster, 'members'>, options: Abortable): Promise<void> {
@@ -31,7 +32,7 @@ export async function requireMayBeForgotten(cluster: Readers, peer: PeerId, opti
   if ((await countSoleReads(cluster, peer, options)) === 0) return
 
   throw refused(
-    `${peer} is the only reader of a private folder, which would then open only with its recovery key or a recovery kit; if that machine is lost for good, add ${option('acceptLoss')}`,
+    advise`${peer} is the only reader of a private folder, which would then open only with its recovery key or a recovery kit; if that machine is lost for good, add ${option('acceptLoss')}`,
   )
 }
 
@@ -66,7 +67,7 @@ function requireOtherAdmin({ members, ledger }: Pick<Cluster, 'members' | 'ledge
   if (admins.some((admin) => admin.peer !== peer)) return
 
   throw refused(
-    `${peer} is the last admin; make another machine an admin first with '${commands.role('MACHINE', 'admin')}'`,
+    advise`${peer} is the last admin; make another machine an admin first with '${commands.role('MACHINE', 'admin')}'`,
   )
 }
 
@@ -100,7 +101,7 @@ async function requireOtherReaders(cluster: Readers, peer: PeerId, options: Abor
 
   const folders = count === 1 ? 'a private folder' : `${count} private folders`
   throw refused(
-    `${peer} is the only reader of ${folders}; run '${commands.folderGrant('NAME', 'MACHINE')}' there first`,
+    advise`${peer} is the only reader of ${folders}; run '${commands.folderGrant('NAME', 'MACHINE')}' there first`,
   )
 }
 
@@ -154,7 +155,7 @@ async function requireProvenElsewhere(
 
 function onlyCopy(sentence: string): CoreError {
   return refused(
-    `${sentence}; give another member room for a copy, or run '${commands.leave()}' there and invite it as a storage machine`,
+    advise`${sentence}; give another member room for a copy, or run '${commands.leave()}' there and invite it as a storage machine`,
   )
 }
 

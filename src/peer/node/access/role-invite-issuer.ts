@@ -16,6 +16,7 @@ import { ByteReader, frameOf } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import { Scope } from '../../../base/scope.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { Turns } from '../../../base/turns.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -113,7 +114,7 @@ export class RoleInviteIssuer implements AsyncDisposable {
       if (this.#store.count >= roleInviteLimits.storedMax)
         throw new NodeError(
           'REQUEST_INVALID',
-          `this machine has too many open invites; '${commands.rotate()}' revokes them`,
+          advise`this machine has too many open invites; '${commands.rotate()}' revokes them`,
         )
 
       const token = random.bytes(tokenBytes)

@@ -6,6 +6,7 @@ import type { FolderInfo } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { times } from '../../../core/times.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import { folderLimits } from '../../../folders/limits.ts'
@@ -66,7 +67,7 @@ async function revert(folder: OpenFolder, { name, paths, signal }: Choice): Retu
   if (!isRevertible || !disk.revert)
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${name}' is not receive-only here, and has no held files; '${commands.folderRestore()}' undoes changes that were shared`,
+      advise`'${name}' is not receive-only here, and has no held files; '${commands.folderRestore()}' undoes changes that were shared`,
     )
 
   const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
@@ -87,7 +88,7 @@ function requireMatch(fileCount: number, paths: readonly string[] | undefined): 
   if (fileCount === 0 && paths)
     throw new FoldersError(
       'FOLDER_PATH_UNKNOWN',
-      `no file at these paths is waiting to be accepted or reverted; see '${commands.folderStatus()}'`,
+      advise`no file at these paths is waiting to be accepted or reverted; see '${commands.folderStatus()}'`,
     )
 }
 

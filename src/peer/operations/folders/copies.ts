@@ -4,6 +4,7 @@ import * as commands from '../../../advice/commands.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { PinsError } from '../../../content/pins/errors.ts'
 import { folderLimits } from '../../../folders/limits.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
@@ -74,7 +75,7 @@ export async function requireReplicated(
     if (clock.monotonicMs() - sinceMs >= folderLimits.copiesStalledMs)
       throw new PinsError(
         'COPIES_UNAVAILABLE',
-        `the latest changes in '${name}' have no copies yet, so it stays open; see '${commands.folderStatus()}'`,
+        advise`the latest changes in '${name}' have no copies yet, so it stays open; see '${commands.folderStatus()}'`,
       )
 
     await sleep(clock, folderLimits.copiesPollMs, signal)

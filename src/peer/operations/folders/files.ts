@@ -11,6 +11,7 @@ import type { PeerFolders } from '../../../api/operations.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { platform } from '../../../base/platform.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { addStream } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { readFolder, realPath } from '../../../content/files/system/disk.ts'
@@ -166,7 +167,7 @@ function settleConflict(
     if (original === undefined || !copy || copy.item.type === 'folder')
       throw new FoldersError(
         'FOLDER_PATH_UNKNOWN',
-        `'${file}' is not a conflict copy; '${commands.folderStatus()}' lists the conflicts`,
+        advise`'${file}' is not a conflict copy; '${commands.folderStatus()}' lists the conflicts`,
       )
 
     const names = keep === 'both' ? await freeName(folder, original) : original.split('/')

@@ -7,6 +7,7 @@ import { option } from '../../../advice/option.ts'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { folderPrefix } from '../../../folders/registry/definitions.ts'
 import { levelIn, readersIn } from '../../../network/rights/state.ts'
@@ -129,7 +130,7 @@ export async function checkNewName(
   if (isEmptyDirectory)
     throw new NodeError(
       'CONFIRMATION_NEEDED',
-      `${possibleNamesake(name, hidden)}. ${option('yes')} shares a separate folder`,
+      advise`${possibleNamesake(name, hidden)}. ${option('yes')} shares a separate folder`,
     )
   return {
     note: `this is a new folder, and a private folder that this machine cannot read may have the same name. If you meant that one, remove this one with '${commands.folderRm()}', and ${accessAdvice(hidden, name)}`,

@@ -6,6 +6,7 @@ import { option } from '../../../advice/option.ts'
 import type { FolderChange } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { timeOf } from '../../../core/units.ts'
 import { historyWithBucket } from '../../../folders/bucket/past.ts'
 import type { Change } from '../../../folders/map/changes.ts'
@@ -106,12 +107,12 @@ function requireRestoreFlags({ locked, affectedOnly, snapshot, output }: Restore
   if (affectedOnly && (snapshot === undefined || output !== undefined))
     throw new NodeError(
       'REQUEST_INVALID',
-      `${option('affectedOnly')} needs ${option('snapshot')}, and restores in place, without ${option('output', '-o')}`,
+      advise`${option('affectedOnly')} needs ${option('snapshot')}, and restores in place, without ${option('output', '-o')}`,
     )
   if (locked && output === undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      `${option('locked')} writes a copy; give its destination with ${option('output', '-o')}`,
+      advise`${option('locked')} writes a copy; give its destination with ${option('output', '-o')}`,
     )
 }
 
@@ -119,7 +120,7 @@ function requireCopyFlags({ dryRun, skipUnavailable }: RestoreOptions): void {
   if (dryRun || skipUnavailable)
     throw new NodeError(
       'REQUEST_INVALID',
-      `${option('dryRun')} and ${option('skipUnavailable')} are for restoring in place, without ${option('output', '-o')}`,
+      advise`${option('dryRun')} and ${option('skipUnavailable')} are for restoring in place, without ${option('output', '-o')}`,
     )
 }
 

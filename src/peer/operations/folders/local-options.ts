@@ -2,6 +2,7 @@
 import { sep } from 'node:path'
 import * as commands from '../../../advice/commands.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { wholeFolder } from '../../../folders/offline/offline-files.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { matchSelection, parseSelection } from '../../../folders/open/selection.ts'
@@ -82,6 +83,6 @@ export function withDirectory(folder: OpenFolder): OpenFolder {
 
   throw new NodeError(
     'REQUEST_INVALID',
-    `the folder '${name}' has no directory here; '${commands.folderOpen()}' gives it one`,
+    advise`the folder '${name}' has no directory here; '${commands.folderOpen()}' gives it one`,
   )
 }

@@ -2,6 +2,7 @@
 // Several folders may have had the same name, so `lockedCopies` is a list.
 
 import * as commands from '../../../advice/commands.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { lastDateMs } from '../../../core/units.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import { type LockedFolder, labelOfState, type Seen } from '../../../folders/locks/locked-folder.ts'
@@ -11,7 +12,7 @@ import { findListed } from '../../../folders/snapshots/labels.ts'
 import { collectingGaps, type RestoreRequest } from './restore.ts'
 
 function nothingLocked(name: string): FoldersError {
-  const why = `this machine has no locked state of '${name}' that it can read; '${commands.folderLocks()}' lists what it keeps`
+  const why = advise`this machine has no locked state of '${name}' that it can read; '${commands.folderLocks()}' lists what it keeps`
   return new FoldersError('FOLDER_UNKNOWN', why)
 }
 

@@ -4,6 +4,7 @@
 import { option } from '../../../advice/option.ts'
 import type { RestoredFolder } from '../../../api/folder-restore.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { timeOf } from '../../../core/units.ts'
 import { FoldersError } from '../../../folders/errors.ts'
@@ -90,8 +91,8 @@ async function restoreLocked(
 ): Promise<RestoredFolder> {
   const { folder, top, seenMs, steps } = await lockedContent(lockedCopies, name, request)
   if (!top?.files) {
-    const advice = `for deleted files, use ${option('locked')} ${option('atMs', '--at')} with a time at which they existed, even one before the first locked state`
-    throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files at the chosen time; ${advice}`)
+    const advice = advise`for deleted files, use ${option('locked')} ${option('atMs', '--at')} with a time at which they existed, even one before the first locked state`
+    throw new FoldersError('FOLDER_PATH_UNKNOWN', advise`'${name}' had no files at the chosen time; ${advice}`)
   }
 
   const { path, files } = await writeDirectory({ reader: folder, nodes: folder.nodes, random }, top, request)

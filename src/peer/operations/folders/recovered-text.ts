@@ -4,6 +4,7 @@
 import * as commands from '../../../advice/commands.ts'
 import { option } from '../../../advice/option.ts'
 import type { RecoveredFolder } from '../../../api/folder-access.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 
 const pathsNamed = 20
 
@@ -61,7 +62,7 @@ export function leftOutTexts({ leftOut }: Pick<RecoveredFolder, 'leftOut'>): str
 
 const counted = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`
 
-export function trashText(names: readonly string[]): string {
+export function trashText(names: readonly string[]): Sentence {
   const listed = names.map((name) => JSON.stringify(name)).join(', ')
-  return `In the trash, and not restored: ${listed}. '${commands.kitRestore()}' with ${option('trash')} restores as much of that data as other machines still store`
+  return advise`In the trash, and not restored: ${listed}. '${commands.kitRestore()}' with ${option('trash')} restores as much of that data as other machines still store`
 }

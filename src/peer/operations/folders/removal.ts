@@ -5,6 +5,7 @@ import { option } from '../../../advice/option.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { times } from '../../../core/times.ts'
 import { counted, describeDuration } from '../../../core/units.ts'
 import { type StoredOnly, storedOnlyFiles } from '../../../folders/open/stored-only.ts'
@@ -28,7 +29,7 @@ export function folderRemove(deps: FolderMethodDeps): PeerFolders['remove'] {
 
         if (dryRun) return { name, ...(loss && { loss }) }
         if (loss)
-          throw new NodeError('CONFIRMATION_NEEDED', `${loss}; to remove the folder anyway, add ${option('yes')}`)
+          throw new NodeError('CONFIRMATION_NEEDED', advise`${loss}; to remove the folder anyway, add ${option('yes')}`)
       }
 
       await folders.end(name, { signal })

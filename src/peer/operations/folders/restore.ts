@@ -14,6 +14,7 @@ import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
@@ -205,7 +206,7 @@ export async function writeDirectory(
     if (codeOf(error) !== 'TARGET_EXISTS') throw error
     throw new FilesError(
       'TARGET_EXISTS',
-      `'${output}' has other content already; choose a new path for ${option('output', '-o')}`,
+      advise`'${output}' has other content already; choose a new path for ${option('output', '-o')}`,
     )
   })
 }
@@ -281,7 +282,7 @@ function unavailable(paths: string[]): FoldersError {
 
   return new FoldersError(
     'VERSION_UNAVAILABLE',
-    `nothing was restored, because no online machine has that version of ${named.join(', ')}${more}; start the machines that are offline, or restore the other files with ${option('skipUnavailable')}`,
+    advise`nothing was restored, because no online machine has that version of ${named.join(', ')}${more}; start the machines that are offline, or restore the other files with ${option('skipUnavailable')}`,
     { retryable: true },
   )
 }

@@ -43,7 +43,7 @@ export async function massChangesOf(folder: OpenFolder, { signal }: Abortable): 
     deleted: loss.deleted,
     rewritten: loss.rewritten,
     deletedOnly: isDeletion,
-    undo: isDeletion ? commands.undoMassDeletion(options.name, name) : commands.undoMassChange(options.name, name),
+    undo: (isDeletion ? commands.undoMassDeletion : commands.undoMassChange)(options.name, name).text,
     ...(isLocal && { local: true }),
   })
 

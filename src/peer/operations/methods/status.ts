@@ -93,7 +93,9 @@ function statusOfPin(deps: Deps, ref: string, options: Abortable): Promise<PinIn
     // A bare CID stays an error, by which programs learn that they have to pin it.
     if (cid.equals(root)) {
       if (!announced) throw status.reason
-      throw new NodeError('NOT_PINNED', `${sentenceOf(status.reason)}; it is announced, though`)
+      throw new NodeError('NOT_PINNED', `${sentenceOf(status.reason)}; it is announced, though`, {
+        cause: status.reason,
+      })
     }
 
     const { label: _label, alsoAs: _alsoAs, ...enclosing } = await pinStatus(pinning, root, { signal })

@@ -13,6 +13,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import type { Random } from '../../../base/random.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { nameLabelPrefix, newNameTag, tagsOfName } from '../../../content/pins/name-tags.ts'
 import { targetsOf } from '../../../content/records/name-targets.ts'
@@ -57,18 +58,18 @@ type PinnedWrite = NameWrite & { request: NonNullable<NameWrite['request']> }
 
 /** Throws KEY_INVALID and REQUEST_INVALID, before any work is done. */
 export function requireValidNaming(options: WriteOptions & { pin?: boolean | undefined }): void {
-  const refusal = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+  const refusal = (why: Sentence): NodeError => new NodeError('REQUEST_INVALID', why)
 
   if (options.name === undefined) {
     if (options.ifVersion !== undefined)
-      throw refusal(`${option('ifVersion')} applies only together with ${option('name')}`)
+      throw refusal(advise`${option('ifVersion')} applies only together with ${option('name')}`)
     return
   }
 
   requireName(options.name)
-  if (options.pin === false) throw refusal(`${option('name')} always pins the content`)
+  if (options.pin === false) throw refusal(advise`${option('name')} always pins the content`)
   if (options.expiresMs !== undefined)
-    throw refusal(`content with ${option('name')} cannot expire: it is kept until the name changes`)
+    throw refusal(advise`content with ${option('name')} cannot expire: it is kept until the name changes`)
 }
 
 function unknownIfUnanswered(error: unknown): 'unknown' {

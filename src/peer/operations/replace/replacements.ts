@@ -5,6 +5,7 @@
 import { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { isOfAnyName, nameLabelPrefix } from '../../../content/pins/name-tags.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { counted } from '../../../core/units.ts'
@@ -73,7 +74,10 @@ export class PinReplacements {
 
     const old = parseCid(replaces.trim())
     if (!old)
-      throw new NodeError('REQUEST_INVALID', `${option('replaces')} takes only a CID, not '${replaces.slice(0, 80)}'`)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        advise`${option('replaces')} takes only a CID, not '${replaces.slice(0, 80)}'`,
+      )
     // Throw NO_PEER now, before anything is pinned.
     this.#deps.needOnline()
 

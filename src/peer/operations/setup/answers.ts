@@ -7,6 +7,7 @@ import * as commands from '../../../advice/commands.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupChange, SetupOptions, SetupResult } from '../../../api/setup.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { decodeInvite } from '../../../network/p2p/secrets/invite.ts'
 import { parseSetting } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -30,7 +31,7 @@ export async function checkAnswers(
   if (decoded && 'key' in decoded && decoded.key.kind === 'hub')
     throw new NodeError(
       'REQUEST_INVALID',
-      `this invite is for a hub: run '${commands.join()}' and '${commands.startHub()}'`,
+      advise`this invite is for a hub: run '${commands.join()}' and '${commands.startHub()}'`,
     )
 
   if (!Array.isArray(share)) throw new NodeError('REQUEST_INVALID', 'share must be a list of directories')

@@ -6,6 +6,7 @@ import * as commands from '../../../advice/commands.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupOptions } from '../../../api/setup.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { isInside } from '../../../content/store/disks/adding.ts'
 import { type Config, mergeConfig, readSettings, writeSettings } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -89,7 +90,7 @@ async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefin
   const refuse = (why: string): never => {
     throw new NodeError(
       'REQUEST_INVALID',
-      `a friend's copies need a second home directory for potluck, but ${why}; run '${commands.inHome('DIRECTORY', commands.setup())}' with a new directory elsewhere`,
+      advise`a friend's copies need a second home directory for potluck, but ${why}; run '${commands.inHome('DIRECTORY', commands.setup())}' with a new directory elsewhere`,
     )
   }
 

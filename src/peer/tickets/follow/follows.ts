@@ -9,6 +9,7 @@ import type { FollowInfo } from '../../../api/tickets.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Setback } from '../../../base/setbacks.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
 import { describe, futurePath, readFolder } from '../../../content/files/system/disk.ts'
 import { isWithin } from '../../../content/files/write/names.ts'
@@ -127,7 +128,7 @@ export class Follows implements AsyncDisposable {
     if (overlappingRow && (overlappingRow.path !== path || overlappingRow.source !== source))
       throw new NodeError(
         'REQUEST_INVALID',
-        `'${overlappingRow.path}' follows a link already; '${commands.followRm(overlappingRow.path)}' ends that`,
+        advise`'${overlappingRow.path}' follows a link already; '${commands.followRm(overlappingRow.path)}' ends that`,
       )
 
     // Two links of one owner may have the same title.
@@ -155,7 +156,10 @@ export class Follows implements AsyncDisposable {
   async remove(given: string): Promise<{ path: string }> {
     const path = await futurePath(given)
     if (!(await describe(join(this.directory, storeNameOf(path)))))
-      throw new NodeError('REF_NOT_FOUND', `'${given}' follows no link; '${commands.followLs()}' shows those that do`)
+      throw new NodeError(
+        'REF_NOT_FOUND',
+        advise`'${given}' follows no link; '${commands.followLs()}' shows those that do`,
+      )
 
     await this.#stopWorker(path)
     await this.#followedAt(path).remove()

@@ -3,6 +3,7 @@ import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { CatOptions } from '../../../api/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { fileOf, readFile } from '../../../content/files/read/read.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
@@ -26,7 +27,7 @@ export async function* streamByTicket(
   if (shown.isFolder)
     throw new FilesError(
       'IS_DIRECTORY',
-      `this ticket has a directory, which cannot be a stream; get it to a path with ${option('output')}`,
+      advise`this ticket has a directory, which cannot be a stream; get it to a path with ${option('output')}`,
     )
 
   await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock: deps.clock })

@@ -2,6 +2,7 @@
 
 import { option } from '../../../advice/option.ts'
 import { platform } from '../../../base/platform.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { type Attributes, futurePath } from '../../../content/files/system/disk.ts'
 import { isWithin, requireEntryName } from '../../../content/files/write/names.ts'
@@ -37,13 +38,13 @@ export async function requireApartFromHome(home: Home, target: string): Promise<
   if (isWithin(target, homePath) || isWithin(homePath, target))
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${target}' contains potluck's home directory or is inside it; choose another with ${option('output')}`,
+      advise`'${target}' contains potluck's home directory or is inside it; choose another with ${option('output')}`,
     )
 }
 
 export function takenName(path: string): FilesError {
   return new FilesError(
     'TARGET_EXISTS',
-    `'${path}' exists already, and the sender chose that name; choose this or another path with ${option('output')}`,
+    advise`'${path}' exists already, and the sender chose that name; choose this or another path with ${option('output')}`,
   )
 }

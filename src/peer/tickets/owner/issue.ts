@@ -6,6 +6,7 @@ import * as commands from '../../../advice/commands.ts'
 import * as ticketAdvice from '../../../advice/tickets.ts'
 import type { LinkInfo } from '../../../api/links.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { isLoopback, withoutPeerId } from '../../../core/address.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import { isRendezvous } from '../../../core/rendezvous.ts'
@@ -30,6 +31,8 @@ export interface IssueDeps extends DialDeps {
   hubs: readonly PeerInfo[]
   members: readonly PeerInfo[]
 }
+
+const noAddress = advise`this machine has no address that a guest could connect to: set one with '${commands.configListen()}'`
 
 const isDirect = (address: string): boolean => !address.includes('/p2p-circuit')
 
@@ -58,7 +61,7 @@ export function addressesForGuests(deps: IssueDeps): string[] {
 /** The host must be serving guests. Throws REQUEST_INVALID if nobody could dial it. */
 export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: Abortable): Promise<Issued> {
   const { ticketFor, opens, note } = await findReach(deps, options)
-  if (!ticketFor) throw new NodeError('REQUEST_INVALID', note)
+  if (!ticketFor) throw new NodeError('REQUEST_INVALID', noAddress)
 
   return { ticket: ticketFor(terms), opens, note }
 }
@@ -71,10 +74,7 @@ export async function findReach(
   const { network } = deps.host
   const { own: ownAddresses, forwarders } = addressesOf(deps)
   const addresses = [...ownAddresses, ...forwarders]
-  if (addresses.length === 0) {
-    const note = `this machine has no address that a guest could connect to: set one with '${commands.configListen()}'`
-    return { opens: 'machine', note }
-  }
+  if (addresses.length === 0) return { opens: 'machine', note: noAddress.text }
 
   const forwardersToTest = forwarders.some(worksElsewhere) ? forwarders.filter(worksElsewhere) : forwarders
   const workingForwarder = await firstToForward(deps, network.self, forwardersToTest, options)

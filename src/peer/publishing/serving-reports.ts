@@ -10,17 +10,17 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import { type Answer, publishingProtocol, type Question, questions, type Report, reports } from './reports.ts'
 import { type StateKind, settle } from './settling.ts'
 
-interface MemberReportsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
+interface ServingReportsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   needOnline: () => Online
 }
 
-export class MemberReports {
-  readonly #deps: MemberReportsDeps
+export class ServingReports {
+  readonly #deps: ServingReportsDeps
   readonly #answer: (question: Question) => Promise<Report>
   #calls: Promise<Calls> | undefined
 
   /** `answer` gives this machine's own report. */
-  constructor(deps: MemberReportsDeps, answer: (question: Question) => Promise<Report>) {
+  constructor(deps: ServingReportsDeps, answer: (question: Question) => Promise<Report>) {
     this.#deps = deps
     this.#answer = answer
   }
