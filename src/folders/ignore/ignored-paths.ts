@@ -58,7 +58,7 @@ async function ignoredIn(table: Table, id: string, root: string): Promise<Ignore
   const bySavedRules = ignoring(savedRulesIn(table, id))
   // Paths that stay ignored after a move of their directory. The list is only read here, so it is never saved.
   const moved = new MovedPaths(table.get(ignoreRecordKey(id, 'moved-ignores')), async () => {})
-  const byPresentRules = await rulesOnDisk(root).catch((error: unknown) => Promise.reject(unreadableRules(root, error)))
+  const byPresentRules = await rulesOnDisk(root)
   const prefix = join(root, sep)
 
   return (absolute, isFolder) => {
@@ -74,9 +74,20 @@ async function rulesOnDisk(root: string): Promise<Ignores> {
     readSmall(await realPath(resolve(root, name)), limits.folderRulesBytesMax)
   const exists = async (name: string): Promise<boolean> => (await describe(join(root, name)))?.isDirectory() === false
 
-  const rules: string[] = []
-  for (const name of ruleFileNames) if (await exists(name)) rules.push(parseRules(await read(name)))
+  const parseIfPresent = async <T>(name: string, parse: () => Promise<T>): Promise<T | undefined> => {
+    try {
+      return (await exists(name)) ? await parse() : undefined
+    } catch (error) {
+      throw unreadableRules(join(root, name), error)
+    }
+  }
 
-  const syncthing = (await exists(syncthingRulesName)) ? await readSyncthingRules(read, platform.name) : undefined
+  const rules: string[] = []
+  for (const name of ruleFileNames) {
+    const parsed = await parseIfPresent(name, async () => parseRules(await read(name)))
+    if (parsed !== undefined) rules.push(parsed)
+  }
+
+  const syncthing = await parseIfPresent(syncthingRulesName, () => readSyncthingRules(read, platform.name))
   return ignoring(rulesText(rules, syncthing))
 }

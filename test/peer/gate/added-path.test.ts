@@ -53,3 +53,8 @@ test('an ignore file that cannot be read stops the add', async () => {
   write({ 'broken/deep/.potluckignore': 'key[\n', 'broken/deep/key': 'key' })
   await assert.rejects(owner.add(at('broken')), { code: 'REQUEST_INVALID', message: /deep.\.potluckignore.*line 1/ })
 })
+
+test("the error names a shared directory's ignore file that is in another encoding", async () => {
+  write({ 'top/project/.potluckignore': Buffer.from('B\u00fcro\n', 'latin1') })
+  await assert.rejects(owner.add(at('top')), { message: /project.\.potluckignore' cannot be read: it is not in UTF-8/ })
+})
