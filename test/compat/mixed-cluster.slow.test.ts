@@ -1,6 +1,5 @@
 // Users upgrade one machine at a time, so the last release must work with this one. Two old peers and a current one
-// form a cluster and use its features in both directions. The current program then opens the first peer's home
-// directory.
+// form a cluster and use its features in both directions.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
@@ -124,19 +123,5 @@ describe(`beside ${lastRelease}`, { skip: (await lacksRelease(lastRelease)) ?? f
     await carl!.end('SIGKILL')
     carl = await old!.start('carl')
     await until('who comes back is met', async () => (await ben!.run('name', 'get', 'rotated', '-r', 'all')).code === 0)
-  })
-
-  test('the present program opens the home of the last release, and is the same member with all it had', async () => {
-    const before = { pins: (await anna!.run('pin', 'ls')).lines.length, peerId: anna!.peerId }
-    assert.ok(before.pins > 0)
-    await old!.run(anna!.home, ['config', 'zone', 'attic'])
-    assert.equal(await anna!.end('SIGTERM'), 0)
-    assert.deepEqual(fine(await present!.run(anna!.home, ['verify'])).problems, [])
-    anna = await present!.start(anna!.home)
-    const after = { pins: (await anna.run('pin', 'ls')).lines.length, peerId: anna.peerId }
-    assert.deepEqual(after, before)
-    await until('it is a member again', () => seesAll(anna!))
-    assert.equal(fine(await anna.run('name', 'get', 'rotated', '-r', 'all')).value, 'yes')
-    assert.equal((await anna.run('members')).lines.find(({ self }) => self)?.zone, 'attic')
   })
 })

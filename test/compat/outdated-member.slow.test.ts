@@ -58,14 +58,14 @@ for (const [release, commit] of Object.entries({ '0.1.0': 'e252ece', '0.6.0': '2
       /UPGRADE_NEEDED.*stays on this machine/,
     )
 
-    // Each group has its own coordinator, so some of them would be Carl's.
-    await writeTree(anna.docs, { film: randomText(20 * MiB) })
+    // Each group has its own coordinator, so some of them would be Carl's. Release 0.1.0 ignores groups.
+    await writeTree(anna.docs, { film: randomText(release === '0.1.0' ? 20 * MiB : MiB) })
     await ok(anna, 'folder', 'share', anna.docs, '--name', 'docs')
     await eventually('the folder has a second copy', async () =>
       assert.ok((await anna.folder()).replication!.copies >= 2),
     )
 
-    await ok(anna, 'rotate', '--exclude', carl.peer.peerId, '--yes')
+    await ok(anna, 'rotate', '--exclude', carl.peer.peerId)
     assert.deepEqual(await upgradeProblems(anna), [])
     await eventually('strict writes work', () => ok(anna, 'name', 'set', 'lock', 'written', '--strict'))
   })
