@@ -208,9 +208,9 @@ async function proofElsewhere(
   const areGroupsProven = await set.makesRedundant(options)
   const groupStates = await set.states(options)
   const provenByGroups: Reason = { kind: 'grouped', provers: proversOf(groupStates) }
+  if (!areGroupsProven) return undefined
 
   // `set.covered` is the last state whose blocks were all found in the groups.
-  if (!areGroupsProven) return undefined
   if (set.covered?.equals(keptRoot)) return provenByGroups
 
   // Otherwise, look for an online machine whose state includes ours.

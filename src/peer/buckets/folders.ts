@@ -136,10 +136,7 @@ export class ServedFolders {
     return isAllowed ? folder : undefined
   }
 
-  /**
-   * Throws FOLDER_UNKNOWN, FOLDER_PAUSED, and ROLE_REFUSED if the key or this machine lacks the right
-   * for `use`.
-   */
+  /** Throws FOLDER_UNKNOWN, FOLDER_PAUSED, and ROLE_REFUSED if the key or this machine lacks the right for `use`. */
   async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folder = await this.#open(grant, name, use, { signal })
     // Merge the writes that this member has forwarded to another one, so that the caller sees them.
