@@ -4,10 +4,10 @@
 // member that audits its copies and reports the state of each holder. The state `held` means a proven copy. The
 // least-replicated part decides the verdict, and a part that nobody reports on has no copy. safety/ derives tolerated
 // losses and permitted deletions from the same reports.
-import type { PinInfo, PlaceInfo, Replication } from '../../api/pins.ts'
+import type { PlaceInfo, Replication } from '../../api/pins.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { CoordinatorReport, Reason, ReportedHolder } from './messages.ts'
+import type { CoordinatorReport, ReportedHolder } from './messages.ts'
 import { copiesOf, type GroupPin } from './pin.ts'
 import type { OnOneSite } from './ports.ts'
 import { siteCauses } from './safety/sites.ts'
@@ -264,24 +264,6 @@ export function placesOf(states: readonly GroupState[]): Omit<PlaceInfo, 'zone'>
 
 function worseOf(a: ReportedHolder, b: ReportedHolder): ReportedHolder {
   return worstFirst.indexOf(b.state) < worstFirst.indexOf(a.state) ? b : a
-}
-
-/** Infers from a pin's status why it lacks copies, for a coordinator that did not report the cause. */
-export function causeOf(
-  { places, held, open = 0, size }: PinInfo,
-  largestRoom = Number.POSITIVE_INFINITY,
-): Pick<Reason, 'cause' | 'copies'> {
-  const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
-  // `open` counts the machines that have a shared folder open without being among its holders.
-  const online = held + open
-  // Offline copies are counted only in addition to an online one.
-  const copies = online === 0 ? 0 : online + count('away')
-
-  if (count('failing') > 0) return { cause: 'failing', copies }
-  if (count('away') > 0) return { cause: 'away', copies }
-
-  const isCramped = count('full') > 0 || (size ?? 0) > largestRoom
-  return { cause: isCramped ? 'room' : 'members', copies }
 }
 
 /**

@@ -223,7 +223,7 @@ test('TCP is dialed first, and addresses that have all failed take turns', async
   )
 })
 
-test('a claim keeps the addresses that earlier releases can dial', () => {
+test('a claim keeps its TCP addresses before spare WebSocket ones', () => {
   const plain = [1, 2, 3, 4, 5, 6].map((host) => `/ip4/203.0.113.${host}/tcp/4101`)
   const claimed = claimedAddresses(plain.flatMap((address) => [`${address}/ws`, address]))
   assert.deepEqual(new Set(claimed), new Set([...plain, `${plain[0]}/ws`]))
