@@ -76,14 +76,22 @@ test('a member that has not reported its release delays deletions, but refuses n
   assert.equal(await world.call(anna.program.pins.releaseOwnCopy(dag.root)), false)
   assert.equal(world.holders(dag.root), 2)
 
+  const removed = contentOf(30_000, 60_000)
+  await world.call(anna.program.pin(removed, { copies: 1, elsewhere: true }))
+  await world.call(anna.program.pins.unpin(removed.root, { isFinal: true }))
+  await world.pass()
+  assert.ok(anna.holds(removed.root))
+
   world.old.cutOff()
   await world.pass(hourMs, 3)
+  assert.equal(await world.call(anna.program.pins.releaseOwnCopy(dag.root)), true)
+  await world.pass()
   assert.equal(world.holders(dag.root), 1)
 })
 
 test('a pin gets its copies, and neither expires nor leaves a machine until the upgrade', async (context) => {
   using world = await household(context, [{}, {}, {}])
-  const [anna] = world
+  const [anna, ben] = world
   const { pins } = anna.program
   const dag = contentOf(10_000, 20_000)
   await world.runs('0.6.0')
@@ -91,8 +99,16 @@ test('a pin gets its copies, and neither expires nor leaves a machine until the 
   // The outdated member would let the pins that it coordinates expire.
   context.mock.method(world.old.program.components.circles.readable.membership, 'outdated', () => [{ peer: '' }])
   await world.call(anna.program.pin(dag, { copies: 3, endsAfterMs: hourMs }))
-  await world.pass(10 * dayMs, 3)
+  await world.pass()
   assert.equal((await world.call(pins.status(dag.root))).held, 3)
+
+  // Ben's copy becomes surplus, and then the pin's time ends.
+  await world.call(ben.program.components.members.move({ zone: 'zone-0', capacity: 0 }))
+  await world.pass(0, 3)
+  await world.pass(10 * dayMs, 3)
+  const { state, holders } = await world.call(pins.status(dag.root))
+  assert.ok(holders.includes(ben.peer.peer), state)
+  assert.deepEqual(await world.call(Array.fromAsync(anna.program.peer.pinList({ removed: true }))), [])
   await assert.rejects(world.call(pins.releaseOwnCopy(dag.root)), { code: 'UPGRADE_NEEDED' })
 
   await world.call(pins.unpin(dag.root, { isFinal: true }))
@@ -115,7 +131,12 @@ test('versions outlive their period, and purged content stays on its holders, un
     await world.pass()
     await world.call(anna.program.delete(path))
   }
+  await world.pass(2 * dayMs, 2)
+  const justifiesDeletion = () => world.call(anna.program.folder.replication.set.makesRedundant({}))
+  assert.equal(await justifiesDeletion(), true)
+
   await world.runs('0.6.0')
+  assert.equal(await justifiesDeletion(), false)
 
   const { passed } = anna.program.pins
   const cutoffMs = passed.expiredBeforeMs(0)
