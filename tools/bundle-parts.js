@@ -25,7 +25,7 @@ const rootsOfParts = {
   // The other commands, and progress bars.
   commands: ['src/cli/main.ts', 'node_modules/cli-progress/cli-progress.js'],
   // The store and the network, as `send` needs them without a peer.
-  send: ['src/peer/tickets/standalone.ts'],
+  send: ['src/peer/sharing/tickets/standalone.ts'],
 }
 
 /**

@@ -1,5 +1,5 @@
 // The operation that waits until a peer has finished its work, and the reasons why work is unfinished. Reasons are
-// typed data; src/peer/operations/wait/text.ts turns them into sentences.
+// typed data; src/peer/health/wait/text.ts turns them into sentences.
 import type { PeerId } from '../core/peer.ts'
 import { finding } from './findings.ts'
 import { type OptionsOf, operation } from './operation.ts'

@@ -63,7 +63,7 @@ const withOwnFlags = [
   'src/interfaces/gateway/links/style.ts',
   'src/peer/autostart/',
   'src/peer/mounts/sleep-guard.ts',
-  'src/peer/operations/secret-file.ts',
+  'src/peer/ground/secret-file.ts',
   'src/peer/thumbnails/decoder.ts',
 ]
 

@@ -26,7 +26,7 @@ type Flags = Record<string, unknown>
 /** Below the 64 MiB of new buffers that trigger a full garbage collection by default. */
 const largeSendBytes = 32 * 1024 * 1024
 
-const importStandalone = () => import('../../peer/tickets/standalone.ts')
+const importStandalone = () => import('../../peer/sharing/tickets/standalone.ts')
 
 export const registerSend: Register = (parent) => {
   define(parent, {

@@ -2,9 +2,9 @@
 // members in a private one.
 import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { refuseOnStorage } from '../../peer/ground/role-guard.ts'
 import { requireMember } from '../../peer/node/membership.ts'
 import type { Online } from '../../peer/node/online.ts'
-import { refuseOnStorage } from '../../peer/operations/role-guard.ts'
 
 export function isPrivate({ host }: Online): boolean {
   return host.secrets() !== undefined

@@ -32,7 +32,7 @@ const acceptOrRevert = 'They are not synchronized until you accept or revert the
 
 /**
  * @param {string} folder
- * @returns {Record<import('../../peer/health/findings/causes.ts').Cause, Words>}
+ * @returns {Record<import('../../peer/findings/causes.ts').Cause, Words>}
  */
 const findingWords = (folder) => ({
   excluded: ['This machine cannot connect to its cluster'],

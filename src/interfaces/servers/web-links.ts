@@ -6,7 +6,9 @@ import { abandoned, logged } from '../../base/failures.ts'
 import { lazy } from '../../base/lazy.ts'
 import { CoreError } from '../../core/block.ts'
 import type { Channel, HandlerOptions } from '../../core/ports.ts'
-import { isOwnHub } from '../../peer/links/web.ts'
+import type { Online } from '../../peer/node/online.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { isOwnHub } from '../../peer/sharing/links/web.ts'
 import {
   offerProtocol,
   offerState,
@@ -14,9 +16,7 @@ import {
   visitProtocol,
   webLimits,
   writeHead,
-} from '../../peer/links/web-protocol.ts'
-import type { Online } from '../../peer/node/online.ts'
-import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+} from '../../peer/sharing/links/web-protocol.ts'
 import type { ForwardVisit } from '../http/routing-server.ts'
 
 /** Answers the visitors that this peer's hubs pass on. Returns a function that stops it. */

@@ -1,7 +1,7 @@
 // Publishes this peer's IPNS name and resolves other names through the DHT. A value is stored durably before it is
 // sent. The IPNS record's sequence number does not decrease, even on a new disk with the same key, as long as the DHT
 // has the record. The record is signed again for each put (name-announcer.ts). After the peer stops, the last record is
-// valid for its lifetime. Names with keys of their own are published by src/peer/ipns.
+// valid for its lifetime. Names with keys of their own are published by src/peer/public/ipns.
 
 import { encode } from '@ipld/dag-cbor'
 import type { IpnsInfo } from '../../api/names.ts'

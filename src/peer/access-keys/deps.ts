@@ -4,8 +4,8 @@ import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { Operations } from '../ground/in-flight.ts'
 import type { Components } from '../node/assemble.ts'
-import type { Operations } from '../operations/in-flight.ts'
 
 export interface AccessKeysDeps {
   operations: Operations

@@ -5,8 +5,8 @@ import type { LostFiles } from '../../api/pins.ts'
 import type { PinsSummary, Shortage } from '../../content/pins/ports.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Finding } from './findings/causes.ts'
-import type { FolderCopies } from './findings/folder-copies.ts'
+import type { Finding } from '../findings/causes.ts'
+import type { FolderCopies } from '../findings/folder-copies.ts'
 import type { OffSiteFacts } from './off-site.ts'
 
 export interface SafetyFacts {

@@ -5,9 +5,9 @@ import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { addRecoveryKey } from '../../folders/private/access.ts'
 import { formatRecoveryKey, recoveryKeyOf } from '../../folders/private/recovery-key.ts'
+import type { FolderFilesDeps } from '../ground/folders/files.ts'
 import type { Environment, Online } from '../node/online.ts'
 import { recoveryIdentityOf } from '../node/recovery.ts'
-import type { FolderFilesDeps } from '../operations/folders/files.ts'
 import { noteKey } from './papers.ts'
 
 export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFolders'> {

@@ -2,14 +2,14 @@
 import type { Peer } from '../../api/operations.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
+import type { Operations } from '../ground/in-flight.ts'
+import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
+import type { PinReplacements } from '../ground/pins/replace/replacements.ts'
+import type { Reading } from '../ground/reading/reading.ts'
 import type { Config } from '../home/config.ts'
-import type { IpnsKeys } from '../ipns/keys.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
-import type { Operations } from '../operations/in-flight.ts'
-import type { PinningDeps } from '../operations/pinning-deps.ts'
-import type { Reading } from '../operations/reading.ts'
-import type { PinReplacements } from '../operations/replace/replacements.ts'
-import type { Publishing } from '../publishing/publishing.ts'
+import type { IpnsKeys } from '../public/ipns/keys.ts'
+import type { Publishing } from '../public/publishing/publishing.ts'
 
 export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'gc' | 'connect' | 'pinList'> {
   readonly settings: Config

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Lease } from '../../core/ports.ts'
 import { bareAddress, isAddress, parseAddress, peerOfAddress } from '../../network/p2p/addresses.ts'
-import { fetchAndCopyIn, openOrigins } from '../outside/outside.ts'
+import { fetchAndCopyIn, openOrigins } from '../public/outside/outside.ts'
 import type { RpcDeps } from './deps.ts'
 
 /** Matches a multiaddr such as `/ip4/192.0.2.1/tcp/4001/p2p/PEER_ID`. */

@@ -8,9 +8,9 @@ import { isPrivateBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader, LinksOf } from '../../core/ports.ts'
 import { formatRef, parseRef, type Ref } from '../../core/ref.ts'
+import type { Content } from '../ground/reading/content.ts'
+import { refusePrivateBlock } from '../ground/reading/read-rules.ts'
 import { NodeError } from '../home/errors.ts'
-import type { Content } from '../operations/content.ts'
-import { refusePrivateBlock } from '../operations/read-rules.ts'
 import type { Caller, RpcDeps } from './deps.ts'
 
 export interface RpcContext {

@@ -4,9 +4,9 @@ import type { Difference } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { diffTrees, type TreeChange } from '../../content/files/read/diff.ts'
-import { rootOf } from './content.ts'
-import type { Operations } from './in-flight.ts'
-import type { KeyOptions, Reading, Resolved } from './reading.ts'
+import type { Operations } from '../ground/in-flight.ts'
+import { rootOf } from '../ground/reading/content.ts'
+import type { KeyOptions, Reading, Resolved } from '../ground/reading/reading.ts'
 
 export function diffRefs(
   { reading, operations }: { reading: Reading; operations: Operations },

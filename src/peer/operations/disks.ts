@@ -11,10 +11,10 @@ import type { DiskStatus } from '../../content/store/disks/disks.ts'
 import type { Store } from '../../content/store/open.ts'
 import { privateTables } from '../../folders/private/tables.ts'
 import { openRows } from '../../folders/registry/open-rows.ts'
+import type { Operations } from '../ground/in-flight.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireNoMount } from '../mounts/places.ts'
 import type { OnlineDeps } from '../node/online.ts'
-import type { Operations } from './in-flight.ts'
 
 type DisksDeps = Pick<OnlineDeps, 'store' | 'environment' | 'home'> & {
   operations: Operations

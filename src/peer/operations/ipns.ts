@@ -5,10 +5,10 @@ import type { PeerIpns } from '../../api/operations.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
 import { ipnsInfo } from '../../network/routing/ipns.ts'
 import { type IpnsWatchDeps, watchIpns } from '../../network/routing/ipns-watch.ts'
-import type { IpnsKeys } from '../ipns/keys.ts'
+import type { Operations } from '../ground/in-flight.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
-import type { Operations } from './in-flight.ts'
+import type { IpnsKeys } from '../public/ipns/keys.ts'
 
 interface PeerIpnsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   operations: Operations

@@ -10,10 +10,10 @@ import { counted, formatTime } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
 import { type Uploads, uploadLimits } from '../buckets/uploads.ts'
+import { type BarrierDeps, publishPending } from '../findings/barrier.ts'
+import { handOverReleases, type PendingReleases } from '../ground/pins/replace/handover.ts'
 import { handOverKey } from '../node/key-handover.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
-import { type BarrierDeps, publishPending } from './barrier.ts'
-import { handOverReleases, type PendingReleases } from './replace/handover.ts'
 
 interface LeavingDeps extends BarrierDeps, PendingReleases {
   lifecycle: OnlineLifecycle

@@ -9,8 +9,8 @@ import { sentenceOf } from '../../base/errors.ts'
 import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import { operationTimes } from '../ground/limits.ts'
 import type { Online } from '../node/online.ts'
-import { operationTimes } from './limits.ts'
 
 type Topic = PeerEvent['topic']
 type ValueOf<T extends Topic> = Extract<PeerEvent, { topic: T }>['value']

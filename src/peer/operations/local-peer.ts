@@ -2,6 +2,7 @@
 // in methods/, grouped by subject. This file only joins them into one object.
 import type { Peer } from '../../api/operations.ts'
 import type { Scope } from '../../base/scope.ts'
+import { guardOperations } from '../ground/role-guard.ts'
 import { requireMayStop } from '../health/stop-check.ts'
 import type { Config } from '../home/config.ts'
 import { Rpc } from '../kubo/rpc.ts'
@@ -16,7 +17,6 @@ import { type MachineMethods, machineMethods } from './methods/machine.ts'
 import { type PinMethods, pinMethods } from './methods/pins.ts'
 import { type SharingMethods, sharingMethods } from './methods/sharing.ts'
 import { type StatusMethod, statusMethod } from './methods/status.ts'
-import { guardOperations } from './role-guard.ts'
 
 export interface LocalPeer
   extends ContentMethods,

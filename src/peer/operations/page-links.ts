@@ -6,8 +6,8 @@ import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { advise } from '../../base/suggestions.ts'
+import { operationLimits, operationTimes } from '../ground/limits.ts'
 import { NodeError } from '../home/errors.ts'
-import { operationLimits, operationTimes } from './limits.ts'
 
 export class PageLinks {
   readonly #clock: Clock

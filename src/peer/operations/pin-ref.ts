@@ -3,12 +3,12 @@ import type { CID } from 'multiformats/cid'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { LinksOf } from '../../core/ports.ts'
-import { type PublicReadingDeps, readAsAsked } from '../outside/public-reading.ts'
-import { defaultLabelOf, requireValidPinRequest } from './pin-request.ts'
-import { pinContent } from './pins.ts'
-import type { KeyOptions } from './reading.ts'
-import { withFetchLimit } from './size-limit.ts'
-import { waitForCopies } from './wait-for-copies.ts'
+import { defaultLabelOf, requireValidPinRequest } from '../ground/pins/pin-request.ts'
+import { pinContent } from '../ground/pins/pins.ts'
+import { waitForCopies } from '../ground/pins/wait-for-copies.ts'
+import type { KeyOptions } from '../ground/reading/reading.ts'
+import { withFetchLimit } from '../ground/reading/size-limit.ts'
+import { type PublicReadingDeps, readAsAsked } from '../public/outside/public-reading.ts'
 
 export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinOptions & KeyOptions): Promise<PinInfo> {
   const { state } = deps
@@ -49,7 +49,7 @@ export async function whileFetched<T>(
     const { cid } = await resolvePath(content, resolved, { signal })
 
     if (resolved.isOutside) {
-      const { fetchAndCopyIn } = await import('../outside/outside.ts')
+      const { fetchAndCopyIn } = await import('../public/outside/outside.ts')
       using lease = store.lease(`pin add ${ref}`)
       await fetchAndCopyIn(content, cid, { store, lease, signal })
       return await pin(cid, signal)

@@ -5,10 +5,10 @@ import * as commands from '../../advice/commands.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Provided } from '../../api/publishing.ts'
 import { advise } from '../../base/suggestions.ts'
+import { rootOf } from '../ground/reading/content.ts'
+import { resolveOptionsFor } from '../ground/reading/read-rules.ts'
 import { NodeError } from '../home/errors.ts'
 import type { PeerParts } from './assembly/parts.ts'
-import { rootOf } from './content.ts'
-import { resolveOptionsFor } from './read-rules.ts'
 
 type Deps = Pick<PeerParts, 'state' | 'operations' | 'reading' | 'publishing'>
 

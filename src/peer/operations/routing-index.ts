@@ -8,9 +8,9 @@ import { withoutPeerId } from '../../core/address.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { RoutedPeer, RoutingIndex } from '../../core/routing-index.ts'
 import type { HubPort } from '../../network/routing/hub-port.ts'
+import type { Operations } from '../ground/in-flight.ts'
+import { operationTimes } from '../ground/limits.ts'
 import type { Online } from '../node/online.ts'
-import type { Operations } from './in-flight.ts'
-import { operationTimes } from './limits.ts'
 
 /** `needOnline` throws NO_PEER while the peer is offline. */
 export function routingIndex(

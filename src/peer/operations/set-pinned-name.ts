@@ -9,13 +9,13 @@ import { resolvePath } from '../../content/files/read/resolve.ts'
 import { targetOf } from '../../content/records/name-targets.ts'
 import { requireName } from '../../content/records/names.ts'
 import { parseRef } from '../../core/ref.ts'
+import { withNote } from '../ground/pins/pin-notes.ts'
+import { requireValidPinRequest } from '../ground/pins/pin-request.ts'
+import type { NamedPins } from '../ground/pins/replace/named-pins.ts'
+import type { KeyOptions } from '../ground/reading/reading.ts'
 import { NodeError } from '../home/errors.ts'
-import type { PublicReadingDeps } from '../outside/public-reading.ts'
-import { withNote } from './pin-notes.ts'
+import type { PublicReadingDeps } from '../public/outside/public-reading.ts'
 import { whileFetched } from './pin-ref.ts'
-import { requireValidPinRequest } from './pin-request.ts'
-import type { KeyOptions } from './reading.ts'
-import type { NamedPins } from './replace/named-pins.ts'
 
 export async function setPinnedName(
   deps: PublicReadingDeps & { namedPins: NamedPins },

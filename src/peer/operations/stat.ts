@@ -4,7 +4,7 @@ import type { Stat, StatOptions } from '../../api/content.ts'
 import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { BlockStore } from '../../core/ports.ts'
-import type { Reading } from './reading.ts'
+import type { Reading } from '../ground/reading/reading.ts'
 
 export function stat(reading: Reading, readable: BlockStore, ref: string, options: StatOptions): Promise<Stat> {
   return reading.run(ref, 'ls', options, async (content, resolved, signal) => {

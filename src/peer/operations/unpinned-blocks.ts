@@ -5,8 +5,8 @@ import { abortable } from '../../base/abort.ts'
 import { StoreError } from '../../content/store/errors.ts'
 import type { Block } from '../../core/block.ts'
 import { formatSize } from '../../core/units.ts'
+import type { Operations } from '../ground/in-flight.ts'
 import type { OnlineDeps } from '../node/online.ts'
-import type { Operations } from './in-flight.ts'
 
 interface UnpinnedDeps extends Pick<OnlineDeps, 'store' | 'environment'> {
   operations: Operations

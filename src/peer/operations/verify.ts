@@ -8,8 +8,8 @@ import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
 import type { Problem } from '../../content/store/verify.ts'
 import { counted } from '../../core/units.ts'
-import { type DamagedPin, repairAdvice } from './damaged-pins.ts'
-import { clusterPins, type PinningDeps } from './pinning-deps.ts'
+import { type DamagedPin, repairAdvice } from '../ground/pins/damaged-pins.ts'
+import { clusterPins, type PinningDeps } from '../ground/pins/pinning-deps.ts'
 import type { OwnFacts } from './status.ts'
 
 interface VerifyDeps extends Pick<OwnFacts, 'store' | 'online' | 'monitor'> {

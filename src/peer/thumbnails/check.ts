@@ -1,6 +1,6 @@
 // What `doctor` says about thumbnails. They are optional, so the check always passes. Pure.
 import type { CheckResult } from '../../api/peer.ts'
-import { passedCheck } from '../operations/check-results.ts'
+import { passedCheck } from '../ground/check-results.ts'
 import type { DecoderSupport } from './decoder.ts'
 import { pictureFormats } from './formats.ts'
 

@@ -18,7 +18,7 @@ import { type Profile, unixfsV0, unixfsV1 } from '../../../src/content/files/uni
 import { directoryBlock, leafBlock, partOf } from '../../../src/content/files/unixfs/unixfs.ts'
 import { foldedName } from '../../../src/content/files/write/names.ts'
 import { temporaryPath } from '../../../src/content/files/write/temporary.ts'
-import { oldVersionOf, writeContent } from '../../../src/peer/operations/content.ts'
+import { oldVersionOf, writeContent } from '../../../src/peer/ground/reading/content.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { makeTree, readTree, type Tree, temporaryFolder, tinyV0, tinyV1 } from './trees.ts'

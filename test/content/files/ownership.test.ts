@@ -12,7 +12,7 @@ import { directoryBlock, leafBlock } from '../../../src/content/files/unixfs/uni
 import { decideOwner } from '../../../src/content/files/write/ownership.ts'
 import { sha256Text } from '../../../src/core/block.ts'
 import { cid as cidShape, flag, flat, maybe, message, row, text } from '../../../src/core/shapes.ts'
-import { writeContent } from '../../../src/peer/operations/content.ts'
+import { writeContent } from '../../../src/peer/ground/reading/content.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { temporaryFolder, tinyV1 } from './trees.ts'

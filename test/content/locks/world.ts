@@ -7,7 +7,7 @@ import { onBucket } from '../../../src/lab/sim/buckets/client.ts'
 import { Cluster } from '../../../src/lab/sim/cluster.ts'
 import { name } from '../../../src/lab/sim/locks/workload.ts'
 import { PeerProgram, streamOf } from '../../../src/lab/sim/peer/program.ts'
-import { lockedFolders, lockedHere } from '../../../src/peer/operations/folders/locked.ts'
+import { lockedFolders, lockedHere } from '../../../src/peer/ground/folders/locked.ts'
 import { lockedContent } from '../../../src/peer/operations/folders/locked-content.ts'
 
 export { name }

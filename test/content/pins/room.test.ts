@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { pinTimes } from '../../../src/content/pins/limits.ts'
 import { HolderSpace, verdictOn } from '../../../src/content/pins/room.ts'
 import { times } from '../../../src/core/times.ts'
-import { pinReasons } from '../../../src/peer/operations/wait/decide.ts'
+import { pinReasons } from '../../../src/peer/health/wait/decide.ts'
 import { type Dag, leafOf, nodeOf } from '../../network/exchange/dags.ts'
 import { World } from './world.ts'
 

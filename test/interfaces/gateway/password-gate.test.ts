@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { linkLimits } from '../../../src/peer/links/limits.ts'
-import { hashed } from '../../../src/peer/links/link-table.ts'
-import { PasswordGate } from '../../../src/peer/links/password-gate.ts'
+import { linkLimits } from '../../../src/peer/sharing/links/limits.ts'
+import { hashed } from '../../../src/peer/sharing/links/link-table.ts'
+import { PasswordGate } from '../../../src/peer/sharing/links/password-gate.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 const link = { secret: 'secret', password: await hashed('sésame', seededRandom(1)) }

@@ -11,7 +11,7 @@ import {
   requestHeads,
   webLimits,
   writeHead,
-} from '../../../src/peer/links/web-protocol.ts'
+} from '../../../src/peer/sharing/links/web-protocol.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { channelPair } from '../../twins/memory-network.ts'
 import { until } from '../../twins/until.ts'

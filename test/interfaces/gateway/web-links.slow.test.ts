@@ -18,7 +18,7 @@ import {
   visitProtocol,
   webLimits,
   writeHead,
-} from '../../../src/peer/links/web-protocol.ts'
+} from '../../../src/peer/sharing/links/web-protocol.ts'
 import { until } from '../../twins/until.ts'
 import { idOf, invited, temporary } from '../library/peers.ts'
 

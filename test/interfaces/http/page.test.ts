@@ -9,7 +9,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { httpTimes } from '../../../src/interfaces/http/limits.ts'
 import { openApiServer } from '../../../src/interfaces/http/server.ts'
 import { Sessions } from '../../../src/interfaces/http/sessions.ts'
-import { operationLimits, operationTimes } from '../../../src/peer/operations/limits.ts'
+import { operationLimits, operationTimes } from '../../../src/peer/ground/limits.ts'
 import { PageLinks } from '../../../src/peer/operations/page-links.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 

@@ -6,7 +6,7 @@ import { request } from 'node:http'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
 import { homesFor, open } from '../../network/open/homes.ts'
-import { listAt, servedBy, serving, strangerAt } from '../../peer/publishing/stranger.ts'
+import { listAt, servedBy, serving, strangerAt } from '../../peer/public/publishing/stranger.ts'
 import { eventually } from '../../twins/cluster.ts'
 import { clientOf } from './client.ts'
 

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { problemKinds } from '../../../src/api/alerts.ts'
 import { headlinesOf, problemHeadline } from '../../../src/interfaces/page/headlines.js'
 import { fatesOf } from '../../../src/interfaces/page/risk-folders.js'
-import { causes } from '../../../src/peer/health/findings/causes.ts'
+import { causes } from '../../../src/peer/findings/causes.ts'
 
 const viewer = { self: 'self', isAdmin: true, nameOf: () => 'nas' }
 const report = { message: "see 'potluck status'", mend: "run 'potluck doctor'", folder: 'photos' }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runPeers } from '../../../src/lab/sim/peer/run.ts'
-import { NameRelease } from '../../../src/peer/operations/replace/name-release.ts'
+import { NameRelease } from '../../../src/peer/ground/pins/replace/name-release.ts'
 import { assertFound, testPreset } from './seeds.ts'
 
 const size = { peers: 5, steps: 30 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { exchangeLimits } from '../../../src/network/exchange/limits.ts'
-import { contentOf } from '../../../src/peer/operations/content.ts'
+import { contentOf } from '../../../src/peer/ground/reading/content.ts'
 import { leafOf } from './dags.ts'
 import { assertHas, World } from './world.ts'
 

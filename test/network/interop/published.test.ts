@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { measureDag } from '../../../src/content/files/read/dag.ts'
 import { Block } from '../../../src/core/block.ts'
-import { servedBy } from '../../peer/publishing/stranger.ts'
+import { servedBy } from '../../peer/public/publishing/stranger.ts'
 import { bytesOf, clusterOf, eventually, MiB } from '../../twins/cluster.ts'
 
 const installed = existsSync(new URL('./node_modules/helia/package.json', import.meta.url))

@@ -26,7 +26,7 @@ import { mergeConfig, readSettings } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { realEnvironment } from '../../../src/peer/node/environment.ts'
 import { isExposedAt } from '../../../src/peer/node/zone-risk.ts'
-import { publishingProtocol } from '../../../src/peer/publishing/reports.ts'
+import { publishingProtocol } from '../../../src/peer/public/publishing/reports.ts'
 import { bytesOf, Cluster, eventually, MiB, proven } from '../../twins/cluster.ts'
 
 const scope = new Scope()
@@ -111,8 +111,8 @@ const protocols = {
   'upload-lists/1': 'below',
   'upload-relay/1': 'below',
   'publishing/1.0.0': 'below',
-  'link/1': 'test/peer/tickets: needs a ticket and no role',
-  'forward-guest/1': 'test/peer/tickets: needs no role, and leads only to the door of an owner',
+  'link/1': 'test/peer/sharing/tickets: needs a ticket and no role',
+  'forward-guest/1': 'test/peer/sharing/tickets: needs no role, and leads only to the door of an owner',
   'forwarded-guest/1': 'open to every role: a guest at the door, which asks for a ticket',
   'web-offer/1.0.0': "open to every role: carries a hub's URL alone",
   'web-visit/1.0.0': 'test/interfaces/gateway/web-links.slow.test.ts: only from hubs',

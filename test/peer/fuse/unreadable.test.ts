@@ -4,8 +4,8 @@ import { lstat, mkdir, mkdtempDisposable, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { localRisks } from '../../../src/peer/health/mount-reports.ts'
 import { Mount } from '../../../src/peer/mounts/mount.ts'
-import { localRisks } from '../../../src/peer/mounts/reports.ts'
 
 test('an unmounted mount keeps and reports local files that cannot be listed', async () => {
   await using home = await mkdtempDisposable(join(tmpdir(), 'potluck-mount-'))

@@ -9,7 +9,7 @@ import { jobNotices, jobProblems } from '../../../src/peer/health/problems/jobs.
 import { problemLimits } from '../../../src/peer/health/problems/limits.ts'
 import { forOutside } from '../../../src/peer/health/problems/problem.ts'
 import { StallWatch } from '../../../src/peer/health/problems/stall-watch.ts'
-import { LinkTable } from '../../../src/peer/links/link-table.ts'
+import { LinkTable } from '../../../src/peer/sharing/links/link-table.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryTable } from '../../twins/table.ts'
 

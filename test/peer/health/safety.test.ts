@@ -1,7 +1,7 @@
 // The one-sentence safety verdict that `status` shows first.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { FolderCopies } from '../../../src/peer/health/findings/folder-copies.ts'
+import type { FolderCopies } from '../../../src/peer/findings/folder-copies.ts'
 import { safetyOf } from '../../../src/peer/health/findings/verdict.ts'
 import type { SafetyFacts } from '../../../src/peer/health/safety.ts'
 

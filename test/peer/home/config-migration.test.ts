@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Scope } from '../../../src/base/scope.ts'
+import { openLockedHome } from '../../../src/peer/ground/locked-home.ts'
 import type { Config } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
-import { openLockedHome } from '../../../src/peer/operations/locked-home.ts'
 
 const newDirectory = () => mkdtempDisposable(join(tmpdir(), 'potluck-migration-'))
 const refused = { code: 'CONFIG_INVALID', message: /config\.json cannot be read: .*save it as plain text in UTF-8/ }

@@ -13,7 +13,7 @@ import { addText, homesFor, open } from '../../network/open/homes.ts'
 import { startKubo, withoutKubo } from '../../network/open/kubo.ts'
 import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
 import { Program } from '../../twins/program.ts'
-import { listAt, servedBy, serving, strangerAt } from '../publishing/stranger.ts'
+import { listAt, servedBy, serving, strangerAt } from '../public/publishing/stranger.ts'
 
 const labelsOf = async (peer) => (await Array.fromAsync(peer.pinList(), ({ label }) => label)).filter(Boolean).sort()
 const kindsOf = ({ left }) => left.map(({ kind }) => kind).sort()

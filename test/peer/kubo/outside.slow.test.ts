@@ -9,7 +9,7 @@ import { clientOf } from '../../interfaces/kubo/client.ts'
 import { storeOf } from '../../interfaces/library/peers.ts'
 import { homesFor, open } from '../../network/open/homes.ts'
 import { bytesOf, MiB } from '../../twins/cluster.ts'
-import { listAt } from '../publishing/stranger.ts'
+import { listAt } from '../public/publishing/stranger.ts'
 
 async function memberAndStranger(t, settings = {}) {
   const homes = await homesFor(t)

@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { addStream } from '../../../src/content/files/add/add.ts'
 import { linksBesidesPieces } from '../../../src/content/files/write/leaf-groups.ts'
 import type { BlockStore, Lease } from '../../../src/core/ports.ts'
-import { contentOf } from '../../../src/peer/operations/content.ts'
+import { contentOf } from '../../../src/peer/ground/reading/content.ts'
 import { tinyV1 } from '../../content/files/trees.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 

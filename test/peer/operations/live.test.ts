@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { PeerEvent } from '../../../src/api/events.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { operationTimes } from '../../../src/peer/operations/limits.ts'
+import { operationTimes } from '../../../src/peer/ground/limits.ts'
 import { Live, type TopicPollers, trafficOf } from '../../../src/peer/operations/live.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 

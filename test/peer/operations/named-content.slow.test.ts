@@ -1,8 +1,8 @@
 // What a name of any kind points to stays. Expiry is tested in virtual time, with more members than copies.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { releaseInheritor } from '../../../src/peer/operations/replace/handover.ts'
-import { nameWriteRows } from '../../../src/peer/operations/replace/jobs.ts'
+import { releaseInheritor } from '../../../src/peer/ground/pins/replace/handover.ts'
+import { nameWriteRows } from '../../../src/peer/ground/pins/replace/jobs.ts'
 import { serve } from '../../interfaces/kubo/client.ts'
 import { Cluster, clusterOf, eventually } from '../../twins/cluster.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'

@@ -1,7 +1,7 @@
 // Stopping a peer completes only when no operation uses the store any more, and no operation starts after that.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Operations } from '../../../src/peer/operations/in-flight.ts'
+import { Operations } from '../../../src/peer/ground/in-flight.ts'
 
 test('stopping cancels the running operations, waits until they end, and refuses new ones', async () => {
   const operations = new Operations()

@@ -7,8 +7,8 @@ import { RecordsError } from '../../../src/content/records/errors.ts'
 import { formatIpnsName } from '../../../src/core/ipns-name.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { formatRef } from '../../../src/core/ref.ts'
-import { resolversOf } from '../../../src/peer/operations/names.ts'
-import { type NameResolvers, publishable, resolveRef } from '../../../src/peer/operations/refs.ts'
+import { resolversOf } from '../../../src/peer/ground/names/names.ts'
+import { type NameResolvers, publishable, resolveRef } from '../../../src/peer/ground/reading/refs.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
 const random = seededRandom(1)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { decideReplacement } from '../../../src/peer/operations/replace/decide.ts'
+import { decideReplacement } from '../../../src/peer/ground/pins/replace/decide.ts'
 
 const days = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z', undefined]
 const kept = fc.record({ copies: fc.integer({ min: 1, max: 3 }), held: fc.nat(3), expires: fc.constantFrom(...days) })

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { decide, pinReasons, replicationReasons } from '../../../src/peer/operations/wait/decide.ts'
-import { diskReasons } from '../../../src/peer/operations/wait/disk-reasons.ts'
-import { patienceMs } from '../../../src/peer/operations/wait/limits.ts'
-import { reasonText } from '../../../src/peer/operations/wait/text.ts'
+import { decide, pinReasons, replicationReasons } from '../../../src/peer/health/wait/decide.ts'
+import { diskReasons } from '../../../src/peer/health/wait/disk-reasons.ts'
+import { patienceMs } from '../../../src/peer/health/wait/limits.ts'
+import { reasonText } from '../../../src/peer/health/wait/text.ts'
 import { started } from '../../folders/disk/world.ts'
 
 const reason = fc.record({ kind: fc.constantFrom(...Object.keys(patienceMs)), files: fc.integer({ min: 1, max: 2 }) })

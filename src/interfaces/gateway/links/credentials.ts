@@ -3,8 +3,8 @@
 
 import { createHmac } from 'node:crypto'
 import { parseCookie } from 'cookie'
-import type { Link } from '../../../peer/links/link-table.ts'
-import type { PasswordGate, PasswordResult } from '../../../peer/links/password-gate.ts'
+import type { Link } from '../../../peer/sharing/links/link-table.ts'
+import type { PasswordGate, PasswordResult } from '../../../peer/sharing/links/password-gate.ts'
 import { sameText } from '../../http/listen.ts'
 
 const cookieName = 'potluck-link'

@@ -5,7 +5,7 @@ import { Lru } from '../../../base/lru.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { type Entry, listDirectory } from '../../../content/files/read/list.ts'
 import type { BlockReader } from '../../../core/ports.ts'
-import { isHiddenPath } from '../../../peer/gate/hidden.ts'
+import { isHiddenPath } from '../../../peer/ground/local-paths/hidden.ts'
 import { gatewayLimits } from '../limits.ts'
 
 export type Listed = Pick<Entry, 'name' | 'type' | 'sizeBytes'>

@@ -1,7 +1,7 @@
 // The replies for a link that has a password: the password page, refusals, and the redirect after a login.
 import { percentEncoded } from '../../../base/name-bytes.ts'
-import type { Link } from '../../../peer/links/link-table.ts'
-import type { PasswordResult } from '../../../peer/links/password-gate.ts'
+import type { Link } from '../../../peer/sharing/links/link-table.ts'
+import type { PasswordResult } from '../../../peer/sharing/links/password-gate.ts'
 import { escaped } from '../page.ts'
 import type { Reply } from '../reply.ts'
 import { cookieHeader } from './credentials.ts'

@@ -1,6 +1,6 @@
 // The headers and reply builders that all link pages share. Caches must revalidate every response, and the secret URL
 // must not leak to other sites or search engines.
-import type { Link } from '../../../peer/links/link-table.ts'
+import type { Link } from '../../../peer/sharing/links/link-table.ts'
 import type { Reply } from '../reply.ts'
 import { pagePolicy } from './layout.ts'
 

@@ -4,7 +4,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { parseCookie, stringifyCookie } from 'cookie'
-import { type HeaderList, headerList } from '../../../peer/links/web-protocol.ts'
+import { type HeaderList, headerList } from '../../../peer/sharing/links/web-protocol.ts'
 import { common } from './replies.ts'
 
 const requestNames = [

@@ -17,7 +17,7 @@ import {
   visitProtocol,
   webLimits,
   writeHead,
-} from '../../../peer/links/web-protocol.ts'
+} from '../../../peer/sharing/links/web-protocol.ts'
 import { accepts } from '../../http/accept.ts'
 import { httpLimits } from '../../http/limits.ts'
 import { abortOnDisconnect, drained, dropBody } from '../../http/replies.ts'

@@ -3,8 +3,8 @@
 import { listOperations, type NamedOperation, type Operation, positional } from '../../../api/operation.ts'
 import { operations } from '../../../api/operations.ts'
 import { bytes, type Fields } from '../../../api/schema.ts'
+import type { KeyOptions } from '../../../peer/ground/reading/reading.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
-import type { KeyOptions } from '../../../peer/operations/reading.ts'
 
 const pinOptions = ['copies', 'wait', 'expiresMs', 'offload', 'label', 'replaces', 'maxSize']
 const namingOptions = ['name', 'ifVersion']

@@ -7,7 +7,7 @@ import { platform } from '../../../base/platform.ts'
 import { programOutput } from '../../../content/store/program-output.ts'
 import { formatSize, formatTime } from '../../../core/units.ts'
 import { exchangeLimits } from '../../../network/exchange/limits.ts'
-import { passedCheck } from '../../operations/check-results.ts'
+import { passedCheck } from '../../ground/check-results.ts'
 import { healthLimits } from '../limits.ts'
 
 type Setting = 'tcp_wmem' | 'tcp_rmem'

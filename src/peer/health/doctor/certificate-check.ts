@@ -3,8 +3,8 @@
 import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { failedCheck, passedCheck } from '../../ground/check-results.ts'
 import { readCertificate, type TlsSettings } from '../../home/certificate.ts'
-import { failedCheck, passedCheck } from '../../operations/check-results.ts'
 
 /**
  * Automatic renewal happens when about a third of the validity is left, so the check assumes that renewal has failed

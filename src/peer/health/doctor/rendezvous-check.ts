@@ -9,7 +9,7 @@ import { isAddress } from '../../../network/p2p/addresses.ts'
 import { rendezvousLimits } from '../../../network/p2p/rendezvous/limits.ts'
 import type { RendezvousStatus } from '../../../network/p2p/rendezvous/transport.ts'
 import { worksElsewhere } from '../../../network/p2p/secrets/invite-addresses.ts'
-import { failedCheck, passedCheck } from '../../operations/check-results.ts'
+import { failedCheck, passedCheck } from '../../ground/check-results.ts'
 
 export interface RendezvousFacts {
   status: RendezvousStatus

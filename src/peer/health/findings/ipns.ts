@@ -6,13 +6,13 @@ import { eachOf } from '../../../base/parallel.ts'
 import { targetOf } from '../../../content/records/name-targets.ts'
 import type { Store } from '../../../content/store/open.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
+import type { Finding, IpnsCause } from '../../findings/causes.ts'
+import { operationLimits } from '../../ground/limits.ts'
+import { isSurelyPinned, keepingOf } from '../../ground/names/name-keeping.ts'
 import type { Components } from '../../node/assemble.ts'
 import { listKeys } from '../../node/ipns/key-listing.ts'
 import { readersOf, type StoredKey } from '../../node/ipns/record.ts'
 import { hasRecords } from '../../node/membership.ts'
-import { operationLimits } from '../../operations/limits.ts'
-import { isSurelyPinned, keepingOf } from '../../operations/name-keeping.ts'
-import type { Finding, IpnsCause } from './causes.ts'
 
 interface IpnsDeps {
   components: Components

@@ -3,12 +3,12 @@
 // findings into problems, and views.ts translates them for `wait` and `risk`. A sleeper is a machine that is often off.
 // `facts.waiting` describes the content in the whole cluster that is waiting for copies.
 import type { LostFiles } from '../../../api/pins.ts'
+import { type Cause, causes, type Finding, levelOf, usualLevelOf } from '../../findings/causes.ts'
+import type { FolderCopies } from '../../findings/folder-copies.ts'
+import { diskFindings, mountFindings, unopenedFindings } from '../../findings/unshared.ts'
 import { isTemporary } from '../off-site.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { type Cause, causes, type Finding, levelOf, usualLevelOf } from './causes.ts'
-import type { FolderCopies } from './folder-copies.ts'
 import { awaitsSleepers, folderShortages, pinShortages } from './shortages.ts'
-import { diskFindings, mountFindings, unopenedFindings } from './unshared.ts'
 
 interface Loss {
   folder: string

@@ -1,8 +1,8 @@
 // Phrases that several sentences of sentences.ts share. Most of them name or count the other findings of the same kind,
 // so that one sentence can speak for all of them.
 import { counted } from '../../../core/units.ts'
+import type { Finding } from '../../findings/causes.ts'
 import type { SafetyFacts } from '../safety.ts'
-import type { Finding } from './causes.ts'
 import { pinsIn } from './shortages.ts'
 
 export interface Context {

@@ -5,9 +5,9 @@ import * as commands from '../../../advice/commands.ts'
 import { option } from '../../../advice/option.ts'
 import type { Remedy } from '../../../api/findings.ts'
 import type { OffSiteLack } from '../../../api/off-site.ts'
+import type { Cause, Finding, Lapse } from '../../findings/causes.ts'
 import { stagedAdvice, strandedAdvice } from '../../mounts/text.ts'
 import type { SafetyFacts } from '../safety.ts'
-import type { Cause, Finding, Lapse } from './causes.ts'
 
 export type Advice = Remedy & { text: string }
 

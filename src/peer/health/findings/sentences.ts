@@ -4,10 +4,10 @@ import * as commands from '../../../advice/commands.ts'
 import type { Doubt, Shortage } from '../../../content/pins/ports.ts'
 import { counted } from '../../../core/units.ts'
 import { endings } from '../../access-keys/record.ts'
+import type { Cause, Finding, Lapse } from '../../findings/causes.ts'
+import { lostText } from '../../ground/pins/lost-text.ts'
 import { stagedIn } from '../../mounts/text.ts'
-import { lostText } from '../lost-text.ts'
 import type { SafetyFacts } from '../safety.ts'
-import type { Cause, Finding, Lapse } from './causes.ts'
 import {
   allFolders,
   awaitedPrefix,

@@ -1,8 +1,9 @@
 // The findings about folders and pins that have too few copies. list.ts combines them with all other findings. Pure.
 // `facts.waiting` counts the pins in the cluster that lack copies, and gives the reasons.
+
+import type { CopiesCause, Finding } from '../../findings/causes.ts'
+import type { FolderCopies } from '../../findings/folder-copies.ts'
 import type { SafetyFacts } from '../safety.ts'
-import type { CopiesCause, Finding } from './causes.ts'
-import type { FolderCopies } from './folder-copies.ts'
 
 type ShortageReason = NonNullable<SafetyFacts['waiting']>['reasons'][number]
 

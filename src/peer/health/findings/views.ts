@@ -4,11 +4,11 @@
 import type { MountInfo } from '../../../api/mounts.ts'
 import type { RiskFinding } from '../../../api/risk.ts'
 import type { WaitReason } from '../../../api/wait.ts'
+import type { Cause, Finding } from '../../findings/causes.ts'
 import { strandedAdvice } from '../../mounts/text.ts'
-import { waitLimits } from '../../operations/wait/limits.ts'
 import { riskFinding } from '../risk/decide.ts'
 import { riskLimits } from '../risk/limits.ts'
-import type { Cause, Finding } from './causes.ts'
+import { waitLimits } from '../wait/limits.ts'
 import { clusterNotReachedText, incompleteLockText, lostCatalogText, uncertainCountTexts } from './sentences.ts'
 
 interface Translation<C extends Cause> {

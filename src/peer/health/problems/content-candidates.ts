@@ -6,7 +6,7 @@
 import type { LostFiles } from '../../../api/pins.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { CopiesCause, Finding } from '../findings/causes.ts'
+import type { CopiesCause, Finding } from '../../findings/causes.ts'
 import { findingsOf, isOnSleepers } from '../findings/list.ts'
 import { adviceFor, lapseId } from '../findings/remedies.ts'
 import { sentenceOfFinding } from '../findings/sentences.ts'

@@ -4,7 +4,7 @@ import * as commands from '../../../advice/commands.ts'
 import type { ProblemInfo, ProblemKind } from '../../../api/alerts.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { Finding } from '../findings/causes.ts'
+import type { Finding } from '../../findings/causes.ts'
 
 export interface Problem extends Trouble {
   /** Unique among the current problems, and stable while the problem lasts. */

@@ -4,9 +4,9 @@ import * as commands from '../../../advice/commands.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
 import { counted } from '../../../core/units.ts'
-import { LinkTable } from '../../links/link-table.ts'
-import { isOwnHub } from '../../links/web.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
+import { LinkTable } from '../../sharing/links/link-table.ts'
+import { isOwnHub } from '../../sharing/links/web.ts'
 import { problemLimits } from './limits.ts'
 
 interface StallDeps extends Pick<OnlineDeps, 'store' | 'clock'> {

@@ -2,7 +2,7 @@
 // a risk that `status` knows. Findings that the results already cover are skipped. These are pure functions.
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { Finding } from '../findings/causes.ts'
+import type { Finding } from '../../findings/causes.ts'
 import { risksOf } from '../findings/views.ts'
 import { distinct } from './exposure.ts'
 

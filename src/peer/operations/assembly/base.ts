@@ -1,11 +1,11 @@
 // The types that every step of assembling a peer starts from: its ports, its changing state and its running
 // operations. A step takes from them only what its components use.
 import type { Activities } from '../../../core/activities.ts'
+import type { Operations } from '../../ground/in-flight.ts'
+import type { PeerState } from '../../ground/peer-state.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import type { ThumbnailsDeps } from '../../thumbnails/thumbnails.ts'
-import type { Operations } from '../in-flight.ts'
 import type { SetupDeps } from '../setup/setup.ts'
-import type { PeerState } from './state.ts'
 
 /** What a peer gets from outside: `openPeer` passes the real implementations, and the simulator its own. */
 export type PeerPorts = OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'> & Pick<SetupDeps, 'openOther'>

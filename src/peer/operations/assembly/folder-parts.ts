@@ -5,12 +5,12 @@ import { AccessKeys } from '../../access-keys/access-keys.ts'
 import { ServedFolders } from '../../buckets/folders.ts'
 import { Uploads } from '../../buckets/uploads.ts'
 import { Devices } from '../../devices/devices.ts'
+import type { Reading } from '../../ground/reading/reading.ts'
 import { peerKits } from '../../kits/kits.ts'
 import type { KitsDeps } from '../../kits/surveyed-kit.ts'
 import { Mounts } from '../../mounts/mounts.ts'
 import { Thumbnails } from '../../thumbnails/thumbnails.ts'
 import { checkedPlace, peerFolders } from '../folders/folders.ts'
-import type { Reading } from '../reading.ts'
 import type { PeerBase } from './base.ts'
 
 export interface FolderParts {

@@ -1,15 +1,15 @@
 // Assembles the components of a peer that share with other people: links, tickets and published content.
 import type { Uploads } from '../../buckets/uploads.ts'
-import { SharingGate } from '../../gate/gate.ts'
-import type { PublicNames } from '../../ipns/public-names.ts'
-import { Links } from '../../links/links.ts'
-import { type LinkReachability, linkReachabilityOf } from '../../links/reachability.ts'
+import type { Reading } from '../../ground/reading/reading.ts'
 import { mountTimes } from '../../mounts/limits.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
-import { Publishing } from '../../publishing/publishing.ts'
-import { Tickets } from '../../tickets/tickets.ts'
-import type { Reading } from '../reading.ts'
+import type { PublicNames } from '../../public/ipns/public-names.ts'
+import { Publishing } from '../../public/publishing/publishing.ts'
+import { SharingGate } from '../../sharing/gate/gate.ts'
+import { Links } from '../../sharing/links/links.ts'
+import { type LinkReachability, linkReachabilityOf } from '../../sharing/links/reachability.ts'
+import { Tickets } from '../../sharing/tickets/tickets.ts'
 import type { PeerBase } from './base.ts'
 
 export interface SharingParts {

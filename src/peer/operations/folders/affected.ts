@@ -9,10 +9,10 @@ import type { PeerId } from '../../../core/peer.ts'
 import { walkBlocks } from '../../../core/walk.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AccessDeps } from '../../kits/recovery-keys.ts'
-import { plainLinks } from '../../links/plain-links.ts'
 import { linksAt, type PlainLink } from '../../node/link-lists.ts'
 import type { OnlineDeps } from '../../node/online.ts'
-import { listRecords, publicationOf } from '../../publishing/record.ts'
+import { listRecords, publicationOf } from '../../public/publishing/record.ts'
+import { plainLinks } from '../../sharing/links/plain-links.ts'
 
 export interface AffectedDeps extends AccessDeps, Pick<OnlineDeps, 'store' | 'linksOf'> {
   keys: Pick<PeerKeys, 'list'>

@@ -7,7 +7,7 @@ import { Lru } from '../../../base/lru.ts'
 import { leavesOf } from '../../../content/files/read/read.ts'
 import { codecs } from '../../../core/block.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { fileLimits } from './limits.ts'
+import { fileLimits } from '../../ground/folders/limits.ts'
 
 const keyOf = ({ options }: OpenFolder, cid: string): string => `${options.id}/${cid}`
 

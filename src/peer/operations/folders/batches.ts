@@ -9,15 +9,15 @@ import { type ChangeOptions, requirePermitted } from '../../../folders/ignore/pr
 import type { Put } from '../../../folders/map/put.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { planMove } from '../../../folders/state/move.ts'
+import { commitPendingDeletions } from '../../findings/barrier.ts'
+import { requireTime } from '../../ground/folders/arguments.ts'
+import { changerOf, type FolderFilesDeps, newPath, pathOf } from '../../ground/folders/files.ts'
+import { fileLimits } from '../../ground/folders/limits.ts'
+import type { ListingCache } from '../../ground/folders/listings.ts'
+import { numberedName } from '../../ground/folders/naming.ts'
+import { existsAlready, Targets } from '../../ground/folders/targets.ts'
 import { NodeError } from '../../home/errors.ts'
-import { commitPendingDeletions } from '../barrier.ts'
-import { requireTime } from './arguments.ts'
 import { planDelete, planUndelete } from './deletion.ts'
-import { changerOf, type FolderFilesDeps, newPath, pathOf } from './files.ts'
-import { fileLimits } from './limits.ts'
-import type { ListingCache } from './listings.ts'
-import { numberedName } from './naming.ts'
-import { existsAlready, Targets } from './targets.ts'
 
 type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
 

@@ -4,10 +4,10 @@ import type { PeerFolders } from '../../../api/operations.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import { compareTexts } from '../../../folders/map/entries.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { requireChoice, requireCount } from './arguments.ts'
-import { type FolderFilesDeps, notADirectory, pathOf, unknownPath, writable } from './files.ts'
-import { fileLimits } from './limits.ts'
-import type { Entries, ListingCache } from './listings.ts'
+import { requireChoice, requireCount } from '../../ground/folders/arguments.ts'
+import { type FolderFilesDeps, notADirectory, pathOf, unknownPath, writable } from '../../ground/folders/files.ts'
+import { fileLimits } from '../../ground/folders/limits.ts'
+import type { Entries, ListingCache } from '../../ground/folders/listings.ts'
 
 let collator: Intl.Collator | undefined
 

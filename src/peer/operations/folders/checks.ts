@@ -13,9 +13,9 @@ import { folderLimits } from '../../../folders/limits.ts'
 import { holdExplanations } from '../../../folders/open/held-text.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { DiskStatus, Held, Warning } from '../../../folders/types.ts'
+import { relativeFile } from '../../ground/folders/arguments.ts'
+import type { FolderFilesDeps } from '../../ground/folders/files.ts'
 import { NodeError } from '../../home/errors.ts'
-import { relativeFile } from './arguments.ts'
-import type { FolderFilesDeps } from './files.ts'
 import { readSelection, withDirectory } from './local-options.ts'
 
 export function folderChecks(

@@ -13,7 +13,7 @@ import { isShown, shownIn } from '../../../folders/map/shown.ts'
 import { tagOf } from '../../../folders/map/tags.ts'
 import type { Directory, Entry, Row, Version } from '../../../folders/map/types.ts'
 import { requireParents } from '../../../folders/state/move.ts'
-import { unknownPath } from './files.ts'
+import { unknownPath } from '../../ground/folders/files.ts'
 
 type Names = readonly string[]
 

@@ -9,8 +9,8 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { TransactionalTable } from '../../../core/ports.ts'
 import { decoded } from '../../../folders/registry/definitions.ts'
 import { keyPrefix, storedKeys } from '../../access-keys/record.ts'
-import { LinkTable } from '../../links/link-table.ts'
 import type { BeforeFolderRename } from '../../node/folders.ts'
+import { LinkTable } from '../../sharing/links/link-table.ts'
 
 export function followingRenames(store: Pick<Store, 'table'>): BeforeFolderRename {
   return ({ records, members }, from, to) =>

@@ -11,11 +11,11 @@ import { advise } from '../../../base/suggestions.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { folderPrefix } from '../../../folders/registry/definitions.ts'
 import { levelIn, readersIn } from '../../../network/rights/state.ts'
+import { requireFlag } from '../../ground/folders/arguments.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { AccessDeps } from '../../kits/recovery-keys.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import type { Online } from '../../node/online.ts'
-import { requireFlag } from './arguments.ts'
 import { accessAdvice, possibleNamesake } from './hidden-text.ts'
 
 export function folderHidden({ operations, needOnline, clock }: AccessDeps): PeerFolders['hidden'] {

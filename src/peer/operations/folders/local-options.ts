@@ -6,8 +6,8 @@ import { advise } from '../../../base/suggestions.ts'
 import { wholeFolder } from '../../../folders/offline/offline-files.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { matchSelection, parseSelection } from '../../../folders/open/selection.ts'
+import type { FolderFilesDeps } from '../../ground/folders/files.ts'
 import { NodeError } from '../../home/errors.ts'
-import type { FolderFilesDeps } from './files.ts'
 
 export function localOptions({
   operations,

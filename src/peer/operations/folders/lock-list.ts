@@ -5,9 +5,9 @@ import type { PeerFolders } from '../../../api/operations.ts'
 import { timeOf } from '../../../core/units.ts'
 import { folderLimits } from '../../../folders/limits.ts'
 import { type LockedFolder, labelOfState } from '../../../folders/locks/locked-folder.ts'
-import type { FolderFilesDeps } from './files.ts'
-import { type LockedDeps, lockedFolders, lockedHere } from './locked.ts'
-import { shownSnapshot } from './snapshot-info.ts'
+import type { FolderFilesDeps } from '../../ground/folders/files.ts'
+import { type LockedDeps, lockedFolders, lockedHere } from '../../ground/folders/locked.ts'
+import { shownSnapshot } from '../../ground/folders/snapshot-info.ts'
 
 export function folderLocks({
   operations,

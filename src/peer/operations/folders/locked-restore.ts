@@ -11,7 +11,7 @@ import { FoldersError } from '../../../folders/errors.ts'
 import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
 import { hasBrokenLock } from '../../../folders/locks/state-locks.ts'
 import { Nodes } from '../../../folders/map/nodes.ts'
-import { type LockedDeps, lockedFolders } from './locked.ts'
+import { type LockedDeps, lockedFolders } from '../../ground/folders/locked.ts'
 import { lockedContent, stateAt } from './locked-content.ts'
 import { gapsOf, type RestoreRequest, restoreTo, writeDirectory } from './restore.ts'
 

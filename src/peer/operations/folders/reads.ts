@@ -11,11 +11,11 @@ import type { Directory, Row } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Item } from '../../../folders/types.ts'
+import type { Operations } from '../../ground/in-flight.ts'
+import type { Reading, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { thumbnailSizeOf } from '../../thumbnails/sizes.ts'
 import type { Thumbnails } from '../../thumbnails/thumbnails.ts'
-import type { Operations } from '../in-flight.ts'
-import type { Reading, Resolved } from '../reading.ts'
 
 export interface FolderReadsDeps {
   clock: Clock

@@ -12,9 +12,9 @@ import { readMounts } from '../../../content/files/system/mounts.ts'
 import { namesIn, stagingName, TreeCopy } from '../../../folders/disk/fs/tree-copy.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { requireApart } from '../../../folders/registry/open-options.ts'
+import type { FolderFilesDeps } from '../../ground/folders/files.ts'
 import { NodeError } from '../../home/errors.ts'
 import { comparisonOf } from './checks.ts'
-import type { FolderFilesDeps } from './files.ts'
 import { withDirectory } from './local-options.ts'
 
 type Deps = Pick<FolderFilesDeps, 'needFolders' | 'clock' | 'home'> & { placeOf: (path: string) => Promise<string> }

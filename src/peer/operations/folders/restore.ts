@@ -30,9 +30,9 @@ import type { RestoreStep } from '../../../folders/map/restore-types.ts'
 import type { Directory, Entry } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
-import { writable } from './files.ts'
-import { countWritten } from './left-out.ts'
-import { fileLimits } from './limits.ts'
+import { writable } from '../../ground/folders/files.ts'
+import { countWritten } from '../../ground/folders/left-out.ts'
+import { fileLimits } from '../../ground/folders/limits.ts'
 import { optionsOf, type RestoreTarget } from './restore-options.ts'
 
 export interface RestoreRequest extends RestoreTarget {

@@ -3,14 +3,14 @@
 import type { PeerFolders } from '../../../api/operations.ts'
 import { readPolicies, setReadPolicy } from '../../../folders/objects/read-policy.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
-import { requireChoice, requireFlag } from './arguments.ts'
+import { requireChoice, requireFlag } from '../../ground/folders/arguments.ts'
+import { requireBudget } from '../../ground/folders/space.ts'
 import { withDirectory as requireDirectory } from './local-options.ts'
 import { makePrivate, requireConversionOptions } from './make-private.ts'
 import type { FolderMethodDeps } from './method-deps.ts'
 import { relocateIfAsked } from './relocate.ts'
 import { invalidKeepMs, retentionPeriod, validKeepMs } from './retention.ts'
 import { requireSchedule, scheduleIfAsked } from './snapshot-schedule.ts'
-import { requireBudget } from './space.ts'
 
 type SetRequest = NonNullable<Parameters<PeerFolders['set']>[1]>
 type Settings = Pick<SetRequest, 'keepMs' | 'historyMax' | 'lean' | 'path' | 'keepMonthly' | 'keepYearly' | 'reads'>

@@ -5,9 +5,9 @@ import type { PeerFolders } from '../../../api/operations.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { findListed } from '../../../folders/snapshots/labels.ts'
 import { isMassChange, type Kept as NamedSnapshot } from '../../../folders/snapshots/snapshots.ts'
+import type { FolderFilesDeps } from '../../ground/folders/files.ts'
+import { lostFilesIn, shownSnapshot } from '../../ground/folders/snapshot-info.ts'
 import { NodeError } from '../../home/errors.ts'
-import type { FolderFilesDeps } from './files.ts'
-import { lostFilesIn, shownSnapshot } from './snapshot-info.ts'
 import { takeSnapshot } from './take-snapshot.ts'
 
 type Deps = Pick<FolderFilesDeps, 'clock' | 'log' | 'operations' | 'needFolders'>

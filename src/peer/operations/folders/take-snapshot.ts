@@ -7,8 +7,8 @@ import { folderLimits } from '../../../folders/limits.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { parseLabel } from '../../../folders/snapshots/labels.ts'
-import type { FolderFilesDeps } from './files.ts'
-import { lostFilesIn, shownSnapshot } from './snapshot-info.ts'
+import type { FolderFilesDeps } from '../../ground/folders/files.ts'
+import { lostFilesIn, shownSnapshot } from '../../ground/folders/snapshot-info.ts'
 
 export async function takeSnapshot(
   { needFolders, clock, log }: Pick<FolderFilesDeps, 'needFolders' | 'clock' | 'log'>,

@@ -10,8 +10,8 @@ import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { Ingested, ServedFolders } from '../../buckets/folders.ts'
 import type { Upload, UploadPart, Uploads } from '../../buckets/uploads.ts'
 import { joinParts } from '../../buckets/uploads-join.ts'
+import { fileLimits } from '../../ground/folders/limits.ts'
 import { NodeError } from '../../home/errors.ts'
-import { fileLimits } from './limits.ts'
 
 export interface UploadPartsDeps {
   clock: Clock

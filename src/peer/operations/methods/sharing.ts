@@ -1,5 +1,5 @@
 // A peer's methods that send content with tickets, and that publish it. The work is done in
-// src/peer/tickets and src/peer/publishing.
+// src/peer/sharing/tickets and src/peer/public/publishing.
 import type { Peer } from '../../../api/operations.ts'
 import type { PeerParts } from '../assembly/parts.ts'
 import { provide } from '../providing.ts'

@@ -3,7 +3,7 @@
 import type { Happening } from '../../../api/overview.ts'
 import type { AdditionReason, CopyKind, CopyLogEntry, ReleaseReason, RemovalReason } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { operationTimes } from '../limits.ts'
+import { operationTimes } from '../../ground/limits.ts'
 
 export type Subject = Pick<Happening, 'about' | 'folder' | 'cid'> & { title: string }
 

@@ -6,7 +6,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { timeOf } from '../../../core/units.ts'
 import type { Change } from '../../../folders/map/changes.ts'
-import { operationTimes } from '../limits.ts'
+import { operationTimes } from '../../ground/limits.ts'
 import type { MachineEvent } from './machine-log.ts'
 
 /** Makes one entry for each run of changes by one machine without a long pause. `changes` must be newest first. */

@@ -6,8 +6,8 @@ import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Table } from '../../../core/ports.ts'
 import { count, list, message, peerId, row, type TypeOf, word } from '../../../core/shapes.ts'
+import { operationLimits } from '../../ground/limits.ts'
 import { NodeError } from '../../home/errors.ts'
-import { operationLimits } from '../limits.ts'
 
 const event = row('machine event', {
   peer: peerId,

@@ -5,13 +5,13 @@ import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Store } from '../../../content/store/open.ts'
+import type { Operations } from '../../ground/in-flight.ts'
+import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import type { RiskQuestion } from '../../health/risk/risk.ts'
 import type { Config } from '../../home/config.ts'
 import type { Home } from '../../home/home.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { Online } from '../../node/online.ts'
-import type { Operations } from '../in-flight.ts'
-import type { PinningDeps } from '../pinning-deps.ts'
 
 export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   home: Home

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
 import { foldedName } from '../../../../src/content/files/write/names.ts'
+import { Contents, placeArrival } from '../../../../src/peer/ground/folders/naming.ts'
 import { outermost } from '../../../../src/peer/operations/folders/batches.ts'
 import { sortEntries } from '../../../../src/peer/operations/folders/browse.ts'
-import { Contents, placeArrival } from '../../../../src/peer/operations/folders/naming.ts'
 
 const options = { seed: 1, numRuns: 500 }
 const name = fc.constantFrom(

@@ -1,0 +1,36 @@
+// What the operations on pins work with. On a member, a pin is a request to the whole cluster, which src/content/pins
+// replicates. On a hub, in an open network, or without a running peer, it is only a root in the local store.
+// `clusterPins` chooses between the two. A holder is a member that keeps a copy.
+import type { Clock } from '../../../base/clock.ts'
+import type { DagSizes } from '../../../content/files/read/dag-sizes.ts'
+import type { Pins } from '../../../content/pins/pins.ts'
+import type { Store } from '../../../content/store/open.ts'
+import type { Member } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Components } from '../../node/assemble.ts'
+import type { DamagedPins } from './damaged-pins.ts'
+
+export interface PinningDeps {
+  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole'>
+  sizes: DagSizes
+  damagedPins: DamagedPins
+  components: Pick<Components, 'members' | 'isAlone' | 'records' | 'pins' | 'roots' | 'exchange'> | undefined
+  clock: Clock
+  /** The default number of copies of a pin. */
+  copies: number
+}
+
+/** The cluster's pins; undefined if this peer is offline or not a member. */
+export function clusterPins({ components }: PinningDeps): Pins | undefined {
+  return components?.members.standing === 'member' ? components.pins : undefined
+}
+
+/** Counts the members that can hold copies, other than `except`. */
+export function holdersPossible({ components }: PinningDeps, except: PeerId | undefined): number {
+  const members = components?.members.members() ?? []
+  return members.filter((member) => canHold(member) && member.peer !== except).length
+}
+
+export function canHold({ state, capacity }: Member): boolean {
+  return state === 'joined' && capacity > 0
+}

@@ -1,0 +1,183 @@
+// The option `replaces`: a new pin, the successor, takes the place of an old one. The old pin ends once the successor
+// has its copies and no name points to the old pin. The call that pins the successor waits a few seconds for that. If
+// an obstacle remains, the replacement is stored, and tried again in the background.
+// A request is one act of pinning. A pin has several if it was pinned more than once.
+import { CID } from 'multiformats/cid'
+import { option } from '../../../../advice/option.ts'
+import type { Abortable } from '../../../../base/abort.ts'
+import { advise } from '../../../../base/suggestions.ts'
+import { isOfAnyName, nameLabelPrefix } from '../../../../content/pins/name-tags.ts'
+import { parseCid } from '../../../../core/cid.ts'
+import { counted } from '../../../../core/units.ts'
+import { NodeError } from '../../../home/errors.ts'
+import type { KeyOptions } from '../../reading/reading.ts'
+import { localLabelOf } from '../local-labels.ts'
+import { withNote } from '../pin-notes.ts'
+import type { PinRequestOptions } from '../pin-request.ts'
+import { clusterPins } from '../pinning-deps.ts'
+import { unpinContent } from '../unpin.ts'
+import { type Replacement, replacementRows } from './jobs.ts'
+import { type Obstacle, obstacleOf, Retries } from './retries.ts'
+import {
+  decide,
+  isKnownToContain,
+  lackOfCopies,
+  nameInTheWay,
+  type SuccessorDeps,
+  statusIfPinned,
+  waitBriefly,
+} from './successor.ts'
+
+type ReplaceOptions = PinRequestOptions & KeyOptions & Abortable
+
+type Pinned = { cid: string; note?: string | undefined }
+
+interface Requests {
+  /** The requests that a replacement may end. A name ends its own. */
+  ids: string[]
+  isKeptByName: boolean
+  copies: number
+  label?: string | undefined
+}
+
+export class PinReplacements {
+  readonly pending: Retries<Replacement>
+  readonly #deps: SuccessorDeps
+
+  constructor(deps: SuccessorDeps) {
+    this.#deps = deps
+    this.pending = new Retries({
+      name: 'replaced pins',
+      table: deps.store.table('replacements'),
+      rows: replacementRows,
+      // Several successors may race for one pin, and all but one of them may be removed again.
+      keyOf: ({ old, successor }) => `${old} ${successor}`,
+      attempt: (replacement, signal) => this.#attempt(replacement, { signal }),
+      statusOf: (count) =>
+        `${counted(count, 'replaced pin waits', 'replaced pins wait')} for copies or for a name to change`,
+      clock: deps.clock,
+      log: deps.log,
+    })
+  }
+
+  /**
+   * Runs `pin`, and then replaces the pin that the options name. Unless they set the copies, the successor gets at
+   * least as many as the old pin; unless they set a label, it gets the old one's.
+   * Throws REQUEST_INVALID, NO_PEER and PINS_UNREACHED before it runs `pin`.
+   */
+  async around<Options extends ReplaceOptions, Result extends Pinned>(
+    options: Options,
+    pin: (options: Options) => Promise<Result>,
+  ): Promise<Result> {
+    const { replaces, offload = false, isByKey = false, signal } = options
+    if (replaces === undefined) return await pin(options)
+
+    const old = parseCid(replaces.trim())
+    if (!old)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        advise`${option('replaces')} takes only a CID, not '${replaces.slice(0, 80)}'`,
+      )
+    // Throw NO_PEER now, before anything is pinned.
+    this.#deps.needOnline()
+
+    // Read the old pin's requests before pinning. Any later request cancels the replacement, so two calls that replace
+    // each other's pins cannot end both.
+    const { ids: requests, isKeptByName, copies, label } = await this.#requestsOf(old, { signal })
+    const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
+    const inheritedLabel = isKeptByName && label?.startsWith(nameLabelPrefix) ? undefined : label
+    const pinOptions = {
+      ...options,
+      ...(inheritedLabel && { defaultLabel: inheritedLabel }),
+      ...(inheritsCopies && { copies }),
+    }
+    const result = await pin(pinOptions)
+
+    const successor = CID.parse(result.cid)
+    if (successor.toV1().equals(old.toV1())) return result
+    if (requests.length === 0) {
+      const why = isKeptByName ? 'is kept by a name, until that changes' : 'is not pinned'
+      return withNote(result, `nothing was replaced, because ${old} ${why}`)
+    }
+
+    const isContained = await isKnownToContain(this.#deps, { successor, old, signal })
+    const replacement = { old: `${old}`, successor: result.cid, requests, isContained, isOffloaded: offload, isByKey }
+
+    const wantedCopies = options.copies ?? Math.max(copies, this.#deps.pinning().copies)
+    const obstacle = await waitBriefly(this.#deps, successor, { ...replacement, copies: wantedCopies, signal })
+      .then((obstacle) => obstacle ?? this.#attempt(replacement, { signal }))
+      .catch((error) => obstacleOf(error, signal))
+    if (obstacle === undefined) return result
+
+    await this.pending.postpone(replacement)
+    return withNote(result, `${old} stays pinned for now, and is removed later: ${obstacle}`)
+  }
+
+  /** Ends the old pin, or returns why it has to stay. Undefined also if there is nothing left to replace. */
+  async #attempt(replacement: Replacement, options: Abortable): Promise<Obstacle | undefined> {
+    const { requests, isByKey } = replacement
+    const pinning = this.#deps.pinning()
+    const cid = CID.parse(replacement.old)
+
+    const successor = await statusIfPinned(this.#deps, CID.parse(replacement.successor), options)
+    if (!successor) return undefined
+
+    const old = await statusIfPinned(this.#deps, cid, options)
+    if (!old || cid.equals(CID.parse(replacement.successor))) return undefined
+
+    const decision = decide(this.#deps, { ...replacement, old, successor })
+    if (decision === 'wait') return lackOfCopies(successor)
+
+    const obstacle = await nameInTheWay(this.#deps, cid, options)
+    if (obstacle !== undefined) return obstacle
+
+    await this.#passOn(replacement)
+
+    const pins = clusterPins(pinning)
+    if (!pins) {
+      // Keep a local pin that was pinned again after the replacement began.
+      const { ids } = await this.#requestsOf(cid, options)
+      const isSamePin = ids.some((id) => requests.includes(id))
+      if (isSamePin) await unpinContent(pinning, cid, options)
+
+      return undefined
+    }
+
+    // A caller with an access key (`isByKey`) lacks an admin's rights. Its unpin counts as automatic, so the holders
+    // still keep the content for a while, as their safeguard against forged removals.
+    const isFinal = decision === 'end'
+    if (await pins.unpin(cid, { ...options, isFinal, isAutomatic: isByKey, expected: requests })) return undefined
+
+    // The pin has a request that was not expected. One of a name only delays the replacement.
+    const { isKeptByName } = await this.#requestsOf(cid, options)
+    return isKeptByName ? 'a name keeps it' : undefined
+  }
+
+  /** Call before a replaced pin ends. If B ends in favor of C, a pending replacement of A by B becomes one by C. */
+  async #passOn(ending: Replacement): Promise<void> {
+    const { successor, isOffloaded } = ending
+    const earlier = this.pending.jobs().filter((replacement) => replacement.successor === ending.old)
+
+    for (const replacement of earlier) {
+      // C is known to contain A only if C contains B and B contains A.
+      const isContained = replacement.isContained && ending.isContained
+      await this.pending.postpone({ ...replacement, successor, isOffloaded, isContained })
+      await this.pending.remove(replacement)
+    }
+  }
+
+  async #requestsOf(cid: CID, options: Abortable): Promise<Requests> {
+    const pins = clusterPins(this.#deps.pinning())
+    if (pins) {
+      const { ids, copies, label } = await pins.requestsOf(cid, options)
+      return { ids: ids.filter((id) => !isOfAnyName(id)), isKeptByName: ids.some(isOfAnyName), copies, label }
+    }
+
+    // A local pin has no requests. The time at which it was added stands in for one: pinning it again changes that too.
+    const localPins = this.#deps.store.pins
+    const pin = localPins.get(cid)
+    const ids = pin && !pin.isForNames ? [pin.addedMs.toString()] : []
+    const { label } = localLabelOf(localPins, this.#deps.needOnline().components, cid)
+    return { ids, isKeptByName: pin?.isForNames === true, copies: 0, label }
+  }
+}

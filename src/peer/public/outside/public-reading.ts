@@ -1,0 +1,106 @@
+// The option `public` of `get` and `pin add`: reads a CID or an IPNS name in the open network. A cluster never does
+// that unless it is asked, because every request shows strangers what it is looking for.
+
+import * as commands from '../../../advice/commands.ts'
+import { option } from '../../../advice/option.ts'
+import type { LongOptions } from '../../../api/operation.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { lazy } from '../../../base/lazy.ts'
+import { Scope } from '../../../base/scope.ts'
+import { advise } from '../../../base/suggestions.ts'
+import { isPrivateBlock } from '../../../core/block.ts'
+import { ExchangeError } from '../../../network/exchange/errors.ts'
+import type { Operations } from '../../ground/in-flight.ts'
+import type { PeerState } from '../../ground/peer-state.ts'
+import { clusterPins } from '../../ground/pins/pinning-deps.ts'
+import type { Content } from '../../ground/reading/content.ts'
+import type { Reading, ReadOptions, Resolved } from '../../ground/reading/reading.ts'
+import { almostCid, type NameResolvers } from '../../ground/reading/refs.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+
+export interface PublicReadingDeps {
+  ports: OnlineDeps
+  state: PeerState
+  operations: Operations
+  reading: Reading
+}
+
+/** `isOutside`: the content is in a store that ends with the call, and not in this peer's. */
+export type Work<T> = (content: Content, resolved: Resolved & { isOutside?: true }, signal: AbortSignal) => Promise<T>
+
+type Options = ReadOptions & { public?: boolean | undefined }
+
+/** Like `Reading.run`, but with the option `public` a member reads from the open network. */
+export async function readAsAsked<T>(
+  deps: PublicReadingDeps,
+  ref: string,
+  reason: string,
+  options: Options,
+  work: Work<T>,
+): Promise<T> {
+  const { state, operations, reading } = deps
+  const isPrivate = state.config().network === 'private'
+  if (isPrivate && options.public)
+    return await operations.run(options, (signal) => readOutside(deps, ref, reason, { ...options, signal }, work))
+
+  try {
+    return await reading.run(ref, reason, options, work)
+  } catch (error) {
+    const mayBeOutside = isPrivate && !options.isByKey && codeOf(error) === 'NO_PROVIDERS' && almostCid.test(ref)
+    const hint = advise`; with ${option('public')}, the open network is asked instead`
+    // One read may run inside another, as that of `since` does.
+    if (!mayBeOutside || sentenceOf(error).endsWith(hint.text)) throw error
+
+    const why = advise`${sentenceOf(error)}${hint}`
+    throw new ExchangeError('NO_PROVIDERS', why, { retryable: true, cause: error })
+  }
+}
+
+/** Throws NO_PEER, CONFIG_INVALID and REQUEST_INVALID. */
+async function readOutside<T>(
+  { ports, state, reading }: PublicReadingDeps,
+  ref: string,
+  reason: string,
+  options: LongOptions & { signal: AbortSignal },
+  work: Work<T>,
+): Promise<T> {
+  const { signal, onProgress } = options
+  const settings = state.config()
+  state.needOnline()
+
+  // Nothing is dialed before the REF has been checked, unless it is an IPNS name.
+  await using scope = new Scope()
+  const network = lazy(async () => {
+    if (settings['public.bootstrap'].length === 0)
+      throw new NodeError(
+        'CONFIG_INVALID',
+        advise`name a peer of the open network first: '${commands.config('public.bootstrap', 'public')}' uses the public ones`,
+      )
+
+    const { openPublicNetwork } = await import('./outside.ts')
+    return scope.use(await openPublicNetwork({ ...ports, settings, purpose: `${reason} ${ref}` }))
+  })
+
+  const outsideResolvers: NameResolvers = {
+    ipns: { resolve: async (name, options) => await (await network()).ipns.resolve(name, options) },
+    names: {
+      get: () =>
+        Promise.reject(new NodeError('REQUEST_INVALID', advise`${option('public')} takes only a CID or an IPNS name`)),
+    },
+  }
+  const resolved = await reading.resolve(ref, { signal, restrict: () => outsideResolvers })
+  const { root } = resolved
+  if (resolved.space || isPrivateBlock(root))
+    throw new NodeError('REQUEST_INVALID', `${root} is in a private folder, so the open network is not asked for it`)
+
+  // Strangers need not hear of content that the cluster has pinned whole.
+  const pin = await clusterPins(state.pinning())?.status(root, { signal })
+  if (pin && pin.held > 0) return await reading.run(ref, reason, { ...options, resolved }, work)
+
+  await using content = await (await network()).contentOf(root, { signal, onProgress })
+  return await work(content, { ...resolved, isOutside: true }, signal).catch((error: unknown) => {
+    content.noteFailure?.(error)
+    throw error
+  })
+}

@@ -1,0 +1,163 @@
+// Keeps a serving member's table of copies in line with the records of publications. Changes arrive through a watch.
+// The records are listed at the start, and afterwards only if the watch may have missed a change.
+import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../../base/clock.ts'
+import { type CountingLog, logged } from '../../../base/failures.ts'
+import { Lru } from '../../../base/lru.ts'
+import { eachOf } from '../../../base/parallel.ts'
+import type { Scope } from '../../../base/scope.ts'
+import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import { publicationKey, publicationPrefix } from '../../../content/pins/pin.ts'
+import { isNewer } from '../../../content/records/changes.ts'
+import type { Found, ListedVersions } from '../../../content/records/types.ts'
+import type { Gap } from '../../../content/records/watchers.ts'
+import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
+import type { Components } from '../../node/assemble.ts'
+import type { CopyTable } from './copy-table.ts'
+import { untilWoken } from './copy-worker.ts'
+import { publicationOf } from './record.ts'
+
+/**
+ * The pause before the next listing. It grows with the number of records, so that listings never take more than a fixed
+ * share of the time. A busy cluster reports `possible` gaps constantly.
+ */
+const pauses: Record<Gap, { leastMs: number; perRecordMs: number }> = {
+  likely: { leastMs: 1_000, perRecordMs: 1 },
+  possible: { leastMs: 60_000, perRecordMs: 60 },
+}
+/** How many records' latest versions are remembered. One matters only until every member that stores it has it. */
+const versionsMax = 10_000
+/** Records that wait to be read again. With more, a listing is cheaper. */
+const rereadsMax = 1_000
+const readsAtATime = 16
+
+interface FollowerDeps extends Pick<Components, 'records' | 'ledger'> {
+  table: CopyTable
+  clock: Clock
+  log: CountingLog
+}
+
+export class PublicationFollower extends WakeableWorker {
+  readonly name = 'following publications'
+  /** Called after each listing, even one that too few members have answered. */
+  onListed = (): void => {}
+  readonly #deps: FollowerDeps
+  /** The latest known version of each record, which keeps an outdated answer from reviving a publication. */
+  readonly #versions = new Lru<string, string>(versionsMax)
+  readonly #toReread = new Set<string>()
+  /** During a listing: the keys of its current page, and those that have changed since that page was requested. */
+  #seenKeys: Set<string> | undefined
+  #gap: Gap | undefined = 'likely'
+  #lastListing = { endedMs: Number.NEGATIVE_INFINITY, recordCount: 0 }
+
+  constructor(deps: FollowerDeps, scope: Scope) {
+    super()
+    this.#deps = deps
+
+    scope.defer(deps.records.watch(publicationPrefix, (found) => this.#apply(found)))
+    scope.defer(deps.records.onGap((gap) => this.#noteGap(gap)))
+    scope.defer(deps.ledger.onChange(() => this.#noteGap('likely')))
+  }
+
+  status(): string {
+    return `records in the last listing: ${this.#lastListing.recordCount}`
+  }
+
+  /** Reads the records of these CIDs soon, in case the watch misses their change. */
+  readAgain(cids: readonly CID[]): void {
+    if (this.#toReread.size >= rereadsMax) this.#noteGap('likely')
+    else for (const cid of cids) this.#toReread.add(publicationKey(cid))
+    this.wake()
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    try {
+      if (this.#untilListingMs() <= 0) await this.#list(signal)
+      await this.#reread(signal)
+    } catch (error) {
+      this.#gap = 'likely'
+      throw error
+    } finally {
+      this.#seenKeys = undefined
+    }
+
+    return this.#gap ? { next: 'later', delayMs: Math.max(0, this.#untilListingMs()) } : untilWoken
+  }
+
+  #noteGap(gap: Gap): void {
+    if (this.#gap !== 'likely') this.#gap = gap
+    this.wake()
+  }
+
+  #untilListingMs(): number {
+    if (!this.#gap) return Number.POSITIVE_INFINITY
+
+    const { endedMs, recordCount } = this.#lastListing
+    const { leastMs, perRecordMs } = pauses[this.#gap]
+    return endedMs + Math.max(leastMs, recordCount * perRecordMs) - this.#deps.clock.monotonicMs()
+  }
+
+  async #reread(signal: AbortSignal): Promise<void> {
+    const keys = [...this.#toReread]
+    this.#toReread.clear()
+
+    await eachOf(keys, readsAtATime, async (key) => {
+      const found = acceptPartial(await this.#deps.records.get(key, { signal }))
+      // A read that finds nothing may only have missed the write.
+      if (found.siblings.length > 0) this.#apply(found)
+    })
+  }
+
+  async #list(signal: AbortSignal): Promise<void> {
+    const { records, table, clock, log } = this.#deps
+    this.#gap = undefined
+    let recordCount = 0
+
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      this.#seenKeys = new Set()
+      // `#endUnlisted` sees only the copies that have been flushed. A full disk must not keep it from seeing those.
+      await table.flush().catch(logged(log, 'save the state of published content', signal))
+
+      const read = await records.listVersions(publicationPrefix, { after, signal })
+      const { entries, next }: ListedVersions = acceptPartial(read)
+
+      for (const found of entries) this.#apply(found)
+      recordCount += entries.length
+
+      // If too few members answered, content that was public stays public until its record is seen.
+      if (read instanceof Inconclusive) this.#gap ??= 'possible'
+      else this.#endUnlisted(after, next)
+
+      after = next
+    }
+
+    this.#lastListing = { endedMs: clock.monotonicMs(), recordCount }
+    this.onListed()
+  }
+
+  /** Ends the copies in a page's range of keys that have no record, because its removal is long past. */
+  #endUnlisted(after: string, last: string | undefined): void {
+    const { table } = this.#deps
+
+    for (const id of table.ids(after.slice(publicationPrefix.length))) {
+      const key = publicationPrefix + id
+      if (last !== undefined && key > last) return
+      if (!this.#seenKeys?.has(key)) table.unpublish(id)
+    }
+  }
+
+  #apply(found: Found): void {
+    const { table, ledger } = this.#deps
+    const { key, context } = found
+    this.#seenKeys?.add(key)
+
+    // The same version is judged again, because its author's role may have changed.
+    const known = this.#versions.get(key)
+    if (context !== known && !isNewer(context, known)) return
+    this.#versions.set(key, context)
+
+    const publication = publicationOf(found, ledger)
+    if (publication) table.publish(publication.cid)
+    else table.unpublish(key.slice(publicationPrefix.length))
+  }
+}

@@ -1,0 +1,87 @@
+// Decides which blocks a guest (the user of a ticket) may have: those below one root. The DAG is walked only as far as
+// the requests need, so a guest that fetches a few changes causes little work. What else the store has never enters
+// the decision.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../../base/abort.ts'
+import { Breaks } from '../../../../base/breaks.ts'
+import { textOf } from '../../../../base/bytes.ts'
+import type { Clock } from '../../../../base/clock.ts'
+import { linksOf } from '../../../../content/files/unixfs/links.ts'
+import { codecs } from '../../../../core/block.ts'
+import type { BlockReader } from '../../../../core/ports.ts'
+import { guestTimes } from '../limits.ts'
+
+/** It includes the codec, so that a guest cannot have a file's bytes read as a node with links. */
+const keyOf = ({ code, multihash }: CID): string => `${code} ${textOf(multihash.bytes)}`
+
+export class ShownBlocks {
+  readonly #clock: Clock
+  readonly #reachableKeys = new Set<string>()
+  /** The reachable nodes whose links have not been read. */
+  readonly #unreadNodes = new Map<string, CID>()
+
+  constructor(clock: Clock, root: CID) {
+    this.#clock = clock
+    this.#add(root)
+  }
+
+  /** Conclusive only for CIDs that were passed to `decide`. */
+  readonly has = (cid: CID): boolean => this.#reachableKeys.has(keyOf(cid))
+
+  async decide(reader: BlockReader, cids: readonly CID[], options: Abortable): Promise<void> {
+    const breaks = new Breaks(this.#clock)
+    const read = async (node: CID): Promise<void> => {
+      await breaks.due(options)
+      for (const link of linksOf(await reader.get(node, options))) this.#add(link)
+      this.#unreadNodes.delete(keyOf(node))
+    }
+
+    for (const cid of cids) {
+      // Read nodes until the CID turns up. This loop also visits the nodes that `read` adds to the map.
+      for (const node of this.#unreadNodes.values()) {
+        if (this.has(cid)) break
+        await read(node)
+      }
+
+      // The guest will ask for this node's children next, so read its links now.
+      if (this.#unreadNodes.has(keyOf(cid))) await read(cid)
+    }
+  }
+
+  #add(cid: CID): void {
+    const key = keyOf(cid)
+    if (this.#reachableKeys.has(key)) return
+
+    this.#reachableKeys.add(key)
+    if (cid.code !== codecs.raw) this.#unreadNodes.set(key, cid)
+  }
+}
+
+/** The versions that guests are fetching, or just were. After a change, a download continues with its version. */
+export class ShownVersions {
+  readonly #clock: Clock
+  readonly #versions = new Map<string, { blocks: ShownBlocks; visits: number; currentAtMs: number }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  mayContinue(secret: string, root: CID): boolean {
+    const version = this.#versions.get(`${secret} ${root}`)
+    return version !== undefined && this.#clock.monotonicMs() - version.currentAtMs < guestTimes.outdatedMs
+  }
+
+  visit(secret: string, root: CID, { isCurrent }: { isCurrent: boolean }): Disposable & { blocks: ShownBlocks } {
+    const key = `${secret} ${root}`
+    const version = this.#versions.get(key) ?? { blocks: new ShownBlocks(this.#clock, root), visits: 0, currentAtMs: 0 }
+    this.#versions.set(key, version)
+    version.visits++
+    if (isCurrent) version.currentAtMs = this.#clock.monotonicMs()
+
+    const forget = (): void => {
+      version.visits--
+      if (version.visits === 0) this.#versions.delete(key)
+    }
+    return { blocks: version.blocks, [Symbol.dispose]: () => void this.#clock.timer(guestTimes.resumeMs, forget) }
+  }
+}
