@@ -66,6 +66,16 @@ test('layers: imports from a higher layer, the same layer or outside src are fou
   finds(layers.importDirection(files(right)))
 })
 
+test('layers: the floors of src/peer are layers too', () => {
+  const upward = {
+    'src/peer/ground/a.ts': "import '../sharing/links/a.ts'",
+    'src/peer/sharing/links/a.ts': "import '../../operations/a.ts'",
+    'src/peer/kits/a.ts': "import '../public/ipns/a.ts'",
+    'src/peer/operations/a.ts': "import '../ground/a.ts'",
+  }
+  finds(layers.importDirection(files(upward)), /ground may not/, /sharing may not/, /kits may not/)
+})
+
 test('layers: the rule also applies to members, placement and sim', () => {
   const across = {
     'src/members/a.ts': "import '../records/b.ts'",

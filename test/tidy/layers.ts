@@ -20,12 +20,36 @@ interface Component {
   packages: string[]
 }
 
-const adapted = ['advice', 'api', 'base', 'core', 'files', 'folders', 'home', 'http', 'operations']
+/** The floors of src/peer that the interfaces use. */
+const peer = [
+  'ground',
+  'access-keys',
+  'mounts',
+  'thumbnails',
+  'autostart',
+  'http-client',
+  'sharing',
+  'buckets',
+  'findings',
+  'kits',
+  'public',
+  'devices',
+  'health',
+  'kubo',
+  'operations',
+]
+const adapted = ['advice', 'api', 'base', 'core', 'files', 'folders', 'home', 'http', ...peer]
 const formats = ['multiformats', 'multiformats/*', 'uint8arrays/*']
 const disk = ['node:fs', 'node:fs/promises', 'node:path']
 const inLayer4 = (packages: string[], imports: string[] = ['base', 'core']): Component => ({
   layer: 4,
   imports: ['advice', ...imports],
+  packages: [...formats, ...packages],
+})
+
+const inPeer = (layer: number, packages: string[]): Component => ({
+  layer,
+  imports: 'below',
   packages: [...formats, ...packages],
 })
 
@@ -127,31 +151,31 @@ const components: Record<string, Component> = {
     packages: [...formats, ...disk, 'node:buffer', 'node:crypto', 'node:net', 'node:os', 'node:tls'],
   },
   node: { layer: 7, imports: 'below', packages: [...formats, 'node:crypto', 'node:v8'] },
-  operations: {
-    layer: 8,
-    imports: 'below',
-    packages: [
-      ...formats,
-      ...disk,
-      'node:child_process',
-      'node:crypto',
-      'node:events',
-      'node:http',
-      'node:https',
-      'node:net',
-      'node:os',
-      'node:readline',
-      'node:sea',
-      'node:stream/consumers',
-      'node:stream/promises',
-      'node:stream',
-      'node:url',
-      'sharp',
-    ],
-  },
+  ground: inPeer(8, [...disk, 'node:os', 'node:stream/consumers']),
+  'access-keys': inPeer(9, ['node:crypto']),
+  mounts: inPeer(9, [...disk, 'node:child_process', 'node:stream/promises', 'node:url']),
+  thumbnails: inPeer(9, [...disk, 'node:child_process', 'node:url', 'sharp']),
+  autostart: inPeer(9, [...disk, 'node:child_process', 'node:os', 'node:url']),
+  'http-client': inPeer(9, [
+    'node:fs',
+    'node:http',
+    'node:path',
+    'node:readline',
+    'node:stream',
+    'node:stream/consumers',
+  ]),
+  sharing: inPeer(10, [...disk, 'node:crypto', 'node:net']),
+  buckets: inPeer(10, []),
+  findings: inPeer(10, []),
+  kits: inPeer(11, ['node:path']),
+  public: inPeer(11, ['node:crypto']),
+  devices: inPeer(11, ['node:net', 'node:os']),
+  health: inPeer(12, [...disk, 'node:child_process', 'node:http', 'node:https', 'node:net', 'node:os']),
+  kubo: inPeer(12, [...disk, 'node:events', 'node:http', 'node:https', 'node:net', 'node:readline']),
+  operations: inPeer(13, ['node:fs/promises', 'node:path']),
   http: {
-    layer: 9,
-    imports: ['advice', 'api', 'base', 'core', 'home', 'operations'],
+    layer: 14,
+    imports: ['advice', 'api', 'base', 'core', 'home', ...peer],
     packages: [
       ...formats,
       ...disk,
@@ -169,7 +193,7 @@ const components: Record<string, Component> = {
     ],
   },
   sim: {
-    layer: 9,
+    layer: 14,
     imports: [
       'api',
       'base',
@@ -179,7 +203,7 @@ const components: Record<string, Component> = {
       'home',
       'p2p',
       'node',
-      'operations',
+      ...peer,
       'rights',
       'pins',
       'placement',
@@ -191,48 +215,23 @@ const components: Record<string, Component> = {
     packages: formats,
   },
   gateway: {
-    layer: 10,
-    imports: ['advice', 'base', 'core', 'files', 'home', 'http', 'operations'],
+    layer: 15,
+    imports: ['advice', 'base', 'core', 'files', 'home', 'http', ...peer],
     packages: [...formats, 'content-type', 'cookie', 'node:crypto', 'node:http'],
   },
-  s3: { layer: 10, imports: adapted, packages: [...formats, 'node:*', 'mime', 'hash-wasm'] },
-  webdav: { layer: 10, imports: adapted, packages: [...formats, 'node:*', 'sax', 'mime'] },
-  bench: { layer: 10, imports: 'below', packages: [...formats, 'node:*', 'libp2p', '@libp2p/*'] },
+  s3: { layer: 15, imports: adapted, packages: [...formats, 'node:*', 'mime', 'hash-wasm'] },
+  webdav: { layer: 15, imports: adapted, packages: [...formats, 'node:*', 'sax', 'mime'] },
+  bench: { layer: 15, imports: 'below', packages: [...formats, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.
-  page: { layer: 12, imports: [], packages: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
-  servers: { layer: 11, imports: 'below', packages: ['node:crypto'] },
+  page: { layer: 17, imports: [], packages: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
+  servers: { layer: 16, imports: 'below', packages: ['node:crypto'] },
   library: {
-    layer: 12,
+    layer: 17,
     imports: 'below',
     packages: [...formats, ...disk, 'node:os', 'node:stream', 'node:util/types'],
   },
-  cli: { layer: 12, imports: 'below', packages: [...formats, 'commander', 'cli-progress', 'uqr', 'node:*'] },
-  '': { layer: 13, imports: 'below', packages: [] },
-}
-
-/** These directories count as part of `operations`, which composes them and shares code with them. */
-const subsystems = [
-  'access-keys',
-  'autostart',
-  'buckets',
-  'devices',
-  'gate',
-  'health',
-  'http-client',
-  'ipns',
-  'kits',
-  'kubo',
-  'links',
-  'mounts',
-  'outside',
-  'publishing',
-  'tickets',
-  'thumbnails',
-]
-
-function componentOf(path: string): string | undefined {
-  const folder = folderOf(path)
-  return subsystems.includes(folder!) ? 'operations' : folder
+  cli: { layer: 17, imports: 'below', packages: [...formats, 'commander', 'cli-progress', 'uqr', 'node:*'] },
+  '': { layer: 18, imports: 'below', packages: [] },
 }
 
 const inSource = (sources: Source[]) => sources.filter(({ path }) => folderOf(path) !== undefined)
@@ -240,15 +239,15 @@ const inSource = (sources: Source[]) => sources.filter(({ path }) => folderOf(pa
 /** A component imports only from lower layers, and only the components allowed for it. Type imports count too. */
 export function importDirection(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) => {
-    const own = componentOf(source.path)!
+    const own = folderOf(source.path)!
     const component = components[own]
     if (!component)
       return [`${source.path}: component '${own}' has no layer; give it one in the design and in test/tidy/layers.ts`]
     return importsOf(source).flatMap(({ path, line }) => {
       if (path === undefined) return []
-      const other = componentOf(path)
+      const other = folderOf(path)
       if (other === own) return []
-      const below = other !== undefined && (components[other]?.layer ?? 13) < component.layer
+      const below = other !== undefined && (components[other]?.layer ?? 18) < component.layer
       const allowed = component.imports === 'below' ? below : below && component.imports.includes(other!)
       if (allowed) return []
       return [
@@ -330,7 +329,7 @@ export function allowedPackages(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) =>
     importsOf(source).flatMap(({ specifier, path, line }) => {
       if (path !== undefined || specifier === '') return []
-      const packages = components[componentOf(source.path)!]?.packages ?? []
+      const packages = components[folderOf(source.path)!]?.packages ?? []
       const isAllowed = packages.some((pattern) =>
         pattern.endsWith('*') ? specifier.startsWith(pattern.slice(0, -1)) : specifier === pattern,
       )
