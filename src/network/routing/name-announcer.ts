@@ -1,7 +1,7 @@
 // Keeps the signed records of IPNS names in one DHT: this peer's own name in the DHT of its network (ipns.ts), and the
-// names of IPNS keys in that of the open network (src/peer/public/ipns). DHT servers drop a value after 48 hours, and some let
-// an older record replace a newer one, so each record is sent much more often. It needs no secret key, and sends only
-// what it was given.
+// names of IPNS keys in that of the open network (src/peer/public/ipns). DHT servers drop a value after 48 hours, and
+// some let an older record replace a newer one, so each record is sent much more often. It needs no secret key, and
+// sends only what it was given.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { eachOf } from '../../base/parallel.ts'

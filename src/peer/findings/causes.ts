@@ -1,6 +1,6 @@
 // A finding is a reason why content is not safe. This file has the causes of findings, the most urgent first, and the
-// details that each has. A new cause needs an entry in `causes`, detection in list.ts, texts in sentences.ts and
-// remedies.ts, and its meaning for `wait` and `risk` in views.ts.
+// details that each has. A new cause needs an entry in `causes`, and in src/peer/health/findings its detection in
+// list.ts, texts in sentences.ts and remedies.ts, and its meaning for `wait` and `risk` in views.ts.
 // The page's words for it are in src/interfaces/page/headlines.js.
 import type { FindingInfo } from '../../api/findings.ts'
 import type { MountInfo } from '../../api/mounts.ts'

@@ -1,4 +1,4 @@
-// The protocol by which a leaving member hands a job that ends pins (operations/replace/jobs.ts) to another member.
+// The protocol by which a leaving member hands a job that ends pins (ground/pins/replace/jobs.ts) to another one.
 import type { Abortable } from '../../base/abort.ts'
 import { limits } from '../../core/limits.ts'
 import type { AnswerCall, Calls } from '../../core/ports.ts'
