@@ -70,10 +70,8 @@ test('recovery suggests starting all machines only if there are several and all 
 test('the advice names the absent members, and the setting that would have avoided the wait', () => {
   const adviceFor = (absent, present) => {
     const deps = { membership: membershipOf(...absent, ...present), labels: new MachineLabels() }
-    return absenceAdvice(
-      deps,
-      absent.map(({ peer }) => peer),
-    )
+    const peers = absent.map(({ peer }) => peer)
+    return String(absenceAdvice(deps, peers))
   }
   const laptops = [laptop('a'), laptop('b')]
 

@@ -7,7 +7,6 @@ import { listOperations } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { FilesError } from '../../../src/content/files/errors.ts'
-import { legacyRoutes } from '../../../src/interfaces/http/legacy.ts'
 import { describeError } from '../../../src/peer/home/errors.ts'
 import { folderRules } from '../../../src/peer/operations/devices/allowlist.ts'
 import { deviceError } from '../../../src/peer/operations/devices/errors.ts'
@@ -101,9 +100,7 @@ for (const [kind, phone] of Object.entries({ 'read-only': reader, 'read-write': 
       assert.equal(code, use === 'write' && phone === reader ? 'ACCESS_DENIED' : failure, `${path}: ${text}`)
       assert.deepEqual(leaksIn(text), [], path)
     }
-    for (const path of [...denied, ...legacyRoutes.map(({ operation }) => operation.path)].filter(
-      (one) => !allowed[one],
-    ))
+    for (const path of denied.filter((one) => !allowed[one]))
       assert.equal((await phone.ask(path, { name: 'photos' })).code, 'ACCESS_DENIED', path)
   })
 

@@ -12,6 +12,6 @@ test('a missing part of FUSE is named, with the WebDAV steps of the system', () 
     ['darwin', 'EMACFUSEDEPENDENCY', /macFUSE.*Finder/],
     ['win32', undefined, /--webdav.*key create.*rclone mount/],
   ] as const)
-    assert.match(missingFuseText(system, code, 'its message'), pattern)
+    assert.match(String(missingFuseText(system, code, 'its message')), pattern)
   for (const code of [undefined, 'ENOSPC']) assert.equal(missingFuseText('linux', code), undefined)
 })
