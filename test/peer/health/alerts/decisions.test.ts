@@ -46,7 +46,7 @@ test('nothing that leaves the machine names a file or a private folder', () => {
   for (const isPrivate of [true, false]) {
     const folder = {
       ...{ name: 'diary', isPrivate, pause: "'/home/secret' is not there", suspects: 1, shortage: trouble('secret') },
-      ...{ massChanges: [{ snapshot: 's', ...trouble('diary') }], outdated: trouble('diary') },
+      massChanges: [{ snapshot: 's', ...trouble('diary') }],
     }
     const problems = problemsOf(evidenceOf({ folders: [folder, { ...folder, pause: undefined, failure: 'secret' }] }))
     const lost = { files: 1, paths: ['secret'], away: [] }
@@ -56,7 +56,7 @@ test('nothing that leaves the machine names a file or a private folder', () => {
     ]
     const waiting = { pins: 1, reasons: [{ why: 'secret', pins: 1 }] }
     const lacks = lacksWith([], { replicas: {}, waiting, folders, machines: 2 }, { lostMs: 0, allowedMs: () => 0 })
-    assert.deepEqual([problems.length, lacks.length], [9, 3])
+    assert.deepEqual([problems.length, lacks.length], [7, 3])
     for (const problem of [...problems, ...lacks.map(({ problem }) => problem)]) {
       const { id: _, ...outside } = forOutside(problem)
       assert.doesNotMatch(JSON.stringify(outside), isPrivate ? /secret|diary/ : /secret/)
