@@ -57,7 +57,7 @@ class RuleReader {
     if (this.#bytesLeft < 0) throw new SyntaxError('the included files are too large')
 
     const syntax = { ...this.#defaultSyntax }
-    for (const [index, text] of decodeText(bytes).split('\n').entries()) {
+    for (const [index, text] of linesOf(file, bytes).entries()) {
       const line = text.trim().normalize('NFC')
       if (line === '' || line.startsWith('//')) continue
 
@@ -70,6 +70,16 @@ class RuleReader {
         throw new SyntaxError(`line ${index + 1} of '${file}': ${sentenceOf(error)}`)
       }
     }
+  }
+}
+
+/** Callers name only `.stignore` in their errors, so an included file must be named here. */
+function linesOf(file: string, bytes: Uint8Array): string[] {
+  try {
+    return decodeText(bytes).split('\n')
+  } catch (error) {
+    if (file === syncthingRulesName) throw error
+    throw new SyntaxError(`the included file '${file}' cannot be read: ${sentenceOf(error)}`)
   }
 }
 

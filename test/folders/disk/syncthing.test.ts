@@ -30,6 +30,15 @@ test("patterns match as in Syncthing's manual", async () => {
     await assert.rejects(matcher(`\n${rules}`), /line 2/)
 })
 
+test('an included file in another encoding is named as the one to convert', async () => {
+  const files = { '.stignore': Buffer.from('#include more\n'), more: Buffer.from('caf\u00e9\n', 'latin1') }
+
+  await assert.rejects(
+    readSyncthingRules(async (path) => files[path], 'linux'),
+    /the included file 'more' cannot be read: it is not in UTF-8/,
+  )
+})
+
 test('files that .stignore matches are not shared, and no other machine can change that', async (context) => {
   const world = await World.open()
   world.save('.stignore', 'secrets.txt\n#include more\n')
