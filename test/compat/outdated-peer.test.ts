@@ -10,7 +10,8 @@ import { type RemotePeer, remotePeer } from '../../src/peer/http-client/remote-p
 
 async function rejectingPeer(t: TestContext, running: string, code = 'REQUEST_INVALID'): Promise<RemotePeer> {
   const server = createServer(({ method }, response) => {
-    const body = method === 'GET' ? { info: { version: running } } : { error: { code, message: 'rejected', exit: 2 } }
+    const error = { code, message: 'worded for a program', commandMessage: 'rejected', exit: 2 }
+    const body = method === 'GET' ? { info: { version: running } } : { error }
     response.writeHead(method === 'GET' ? 200 : 400).end(JSON.stringify(body))
   }).listen(0, '127.0.0.1')
   t.after(() => server.close())
