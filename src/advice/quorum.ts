@@ -49,7 +49,7 @@ export function recover({ allSleep }: { allSleep: boolean }): string {
   return `${firstStep}run '${commands.recoverAcceptLoss()}' ('${commands.recover()}' says what may be lost)`
 }
 
-export const awaitOrForget = `try again when more machines are online, or run '${commands.forget('MACHINE')}' for each that is gone for good`
+export const awaitOrForget = advise`try again when more machines are online, or run '${commands.forget('MACHINE')}' for each that is gone for good`
 
 /** For a new cluster that still expects more members. `met` is the number that it has met, itself included. */
 export function meetCluster(met: number): Sentence {

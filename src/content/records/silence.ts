@@ -81,7 +81,7 @@ export class SilenceJudge {
 
     const cause = `${labels.list(silent)} did not answer`
     log.debug(`a read of records is inconclusive: ${cause}`)
-    return inconclusiveError(question, `${cause}; ${quorumAdvice.awaitOrForget}`)
+    return inconclusiveError(question, advise`${cause}; ${quorumAdvice.awaitOrForget}`)
   }
 
   /** True for a read of one folder's records while this member knows no other. That folder exists only here. */

@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { messageFor } from '../../../src/api/reword.ts'
+import { silentLog } from '../../../src/base/log.ts'
 import { mayHide } from '../../../src/content/records/may-hide.ts'
+import { SilenceJudge } from '../../../src/content/records/silence.ts'
 
 const members = [...'abcdefg']
 const subsetsOf = ([first, ...rest]) => (first ? subsetsOf(rest).flatMap((set) => [set, [first, ...set]]) : [[]])
@@ -31,4 +34,12 @@ test('sleepers hide nothing from an owner that is always on', () => {
 
   assert.equal(mayHide([...'abc'], { ...plain, silent, asleep: silent }), false)
   assert.equal(mayHide([...'abc'], { ...plain, silent: new Set('abc'), asleep: new Set('bc') }), true)
+})
+
+test('the error of an inconclusive read names a call to a program', () => {
+  const labels = { list: (peers) => peers.join() }
+  const judge = new SilenceJudge({ formation: {}, coverage: { hasAll: false }, labels, log: silentLog })
+
+  const error = judge.doubt({ silent: ['b'], established: [] }, { unknown: 'the name may exist' })
+  assert.match(messageFor('library', error), /b did not answer; .* run 'peer\.forget\(MACHINE\)'/)
 })

@@ -6,10 +6,10 @@ import * as advice from '../../../advice/web-links.ts'
 import { reaches } from '../../../api/links.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { codeOf, sentenceOf, suggestionsOf } from '../../../base/errors.ts'
 import { httpGet } from '../../../base/outgoing.ts'
 import type { Random } from '../../../base/random.ts'
-import { advise, type Sentence } from '../../../base/suggestions.ts'
+import { Advised, advise, joinSentences, type Sentence } from '../../../base/suggestions.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Connected } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
@@ -46,7 +46,8 @@ export async function webBase(deps: WebDeps, { signal }: Abortable): Promise<Bas
   const [best] = bases.toSorted((one, other) => rankOf(other) - rankOf(one))
   if (best) return best
 
-  throw new NodeError('CONFIG_INVALID', failures.map((failure) => sentenceOf(failure)).join('; '))
+  const obstacles = failures.map((failure) => new Advised(sentenceOf(failure), suggestionsOf(failure)))
+  throw new NodeError('CONFIG_INVALID', joinSentences(obstacles, '; '))
 }
 
 export function isOwnHub({ knownHubs }: Pick<Online, 'knownHubs'>, peer: PeerId): boolean {

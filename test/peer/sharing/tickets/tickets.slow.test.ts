@@ -14,6 +14,7 @@ import {
 import { after, test } from 'node:test'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
+import { messageFor } from '../../../../src/api/reword.ts'
 import { frameOf } from '../../../../src/base/frames.ts'
 import { encodeQuestion } from '../../../../src/network/exchange/blocks-protocol.ts'
 import { decodeGuestTicket } from '../../../../src/network/p2p/door/ticket.ts'
@@ -105,7 +106,9 @@ test('passwords and expiry bind a ticket, and an ordinary link is none', async (
   const { cid } = await owner.peer.add(Buffer.from('guarded'))
   const { ticket } = await owner.peer.links.create(cid, { ticket: true, password: 'open' })
   const target = guest.at('guarded')
-  await assert.rejects(fetchTo(target, ticket), { code: 'LINK_PASSWORD', message: /needs a password/ })
+  const refusal = await fetchTo(target, ticket).catch((error) => error)
+  assert.equal(refusal.code, 'LINK_PASSWORD')
+  assert.match(messageFor('library', refusal), /needs a password; give it with the option 'password'/)
   await assert.rejects(fetchTo(target, ticket, { password: 'shut' }), { code: 'LINK_PASSWORD', message: /wrong/ })
   await fetchTo(target, ticket, { password: 'open' })
 

@@ -10,6 +10,7 @@ import { codeOf, sentenceOf } from '../../../../base/errors.ts'
 import { type CountingLog, countingLog } from '../../../../base/failures.ts'
 import { silentLog } from '../../../../base/log.ts'
 import { type Random, systemRandom } from '../../../../base/random.ts'
+import { advise, type Sentence } from '../../../../base/suggestions.ts'
 import { newThrottles, type Throttles } from '../../../../network/exchange/throttled-network.ts'
 import { decodeGuestTicket, type GuestTicket } from '../../../../network/p2p/door/ticket.ts'
 import { mergeConfig, readSettings } from '../../../home/config.ts'
@@ -46,20 +47,23 @@ export async function guestDepsOf(home: Home): Promise<GuestDeps> {
   return { home, throttles, mdns, clock: systemClock, random: systemRandom, log: countingLog(silentLog, systemClock) }
 }
 
-const refusals: Record<GuestRefusal, [NodeErrorCode, string]> = {
+const refusals: Record<GuestRefusal, [NodeErrorCode, Sentence]> = {
   unknown: [
     'LINK_ENDED',
     'this ticket has ended: the sender has revoked it, has stopped sending, or has changed a file',
   ],
   gone: ['LINK_ENDED', 'what this ticket was made for has been deleted or renamed'],
-  'needs password': ['LINK_PASSWORD', `this ticket needs a password; give it with ${option('password')}`],
+  'needs password': ['LINK_PASSWORD', advise`this ticket needs a password; give it with ${option('password')}`],
   'wrong password': ['LINK_PASSWORD', 'the password is wrong'],
   guesses: ['LINK_UNAVAILABLE', 'too many passwords were tried; wait a few minutes'],
   busy: ['LINK_UNAVAILABLE', 'the sender has too many guests; try again later'],
   unavailable: ['LINK_UNAVAILABLE', 'the sender cannot read this content now; try again later'],
   changed: ['LINK_UNAVAILABLE', 'the content has changed during the download; try again'],
-  'only uploads': ['REQUEST_INVALID', `this ticket only receives files: use '${commands.sendTo('PATH')}'`],
-  'no uploads': ['REQUEST_INVALID', `this ticket receives no files; '${commands.get('TICKET')}' fetches what it shows`],
+  'only uploads': ['REQUEST_INVALID', advise`this ticket only receives files: use '${commands.sendTo('PATH')}'`],
+  'no uploads': [
+    'REQUEST_INVALID',
+    advise`this ticket receives no files; '${commands.get('TICKET')}' fetches what it shows`,
+  ],
 }
 
 /** The connections with one ticket. They close when it is disposed of. */
