@@ -115,7 +115,7 @@ const problemWords = (machine, folder) => ({
   paused: findingWords(folder).failing,
   'mass-change': [`Many files in ${folder} changed at once`, 'If that was a mistake, you can undo it in the folder.'],
   upgrade: [
-    `potluck on ${machine} needs an update`,
+    `The program on ${machine} needs an update`,
     'Until you update or stop it, no space is freed and some writes fail.',
   ],
   kit: ['A recovery kit needs your attention'],
