@@ -49,6 +49,24 @@ for (const [kind, dag] of Object.entries(contents)) {
   })
 }
 
+test("an admin's release of custody waits while an outdated member is connected", async (context) => {
+  using world = await restrictedWorld(machines)
+  const [admin, member] = world
+  const dag = contents.whole
+  await pin(world, dag)
+  await member.forge(ended, pinPrefix)
+  await world.pass()
+
+  for (const { program } of world.slice(2)) context.mock.method(program.members, 'outdated', () => [{ peer: '' }])
+  await world.call(admin.program.pins.unpin(dag.root, { isFinal: true }))
+  await world.pass(hourMs, 2)
+  assert.equal(Math.min(...copiesOf(world, dag)), 2)
+
+  context.mock.restoreAll()
+  await world.pass(dayMs, 2)
+  assert.equal(Math.max(...copiesOf(world, dag)), 0)
+})
+
 test('custody ends after the trash period, and an old release does not cover a new pin request', async () => {
   using world = await restrictedWorld(machines)
   const [admin, member] = world

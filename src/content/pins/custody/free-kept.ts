@@ -2,6 +2,7 @@
 // forged) and past folder states (journal.ts). Each is freed once its retention period has passed, or once an admin has
 // written a *release*, a permission to free it. Periods count in *proven time*, which a clock jump cannot advance.
 import { acceptPartial } from '../../../core/inconclusive.ts'
+import { pausesDeletion } from '../../../core/release.ts'
 import type { GroupsContext } from '../groups/group-access.ts'
 import { isReleasable, type Observed, type Rank, type Release, releasePrefix, releases } from './formats.ts'
 import { custodyTimes } from './limits.ts'
@@ -19,6 +20,8 @@ export async function freeKept(
   signal: AbortSignal,
 ): Promise<void> {
   const { custody, records, rights, room, clock, passed: provenTime } = deps
+  // A later sweep comes back to this record.
+  if (pausesDeletion(deps.membership)) return
 
   let adminReleases: Release[] = []
   if (isReleasable(key)) {
