@@ -18,7 +18,7 @@ const sizes = {
 /** The preset, the seed, the check, and the steps if few are enough. */
 const expected = {
   'stages-nothing': ['peer', 1, 'acknowledged objects are on a majority', 8],
-  'overwrites-the-register': ['peer', 2, 'conditional writes have one winner'],
+  'overwrites-the-register': ['peer', 7, 'conditional writes have one winner'],
   'skips-a-block': ['peer', 3, 'claimed copies exist'],
   'asks-by-plain-cid': ['peer', 1, 'no message shows the private folder', 1],
   'trusts-storage': ['peer', 1, 'plain content stays off storage machines', 1],
