@@ -190,8 +190,6 @@ test('requests about records', async () => {
     get: { key, strict: false },
     issue: { write: none, missing: [] },
     put: { records: [], missing: [], tells: false, known: false },
-    prepare: { key, ballot: [1, 'peer'] },
-    accept: { key, ballot: [1, 'peer'], write: none },
     list: { prefix: '', after: '', limit: 1 },
     past: { key },
     hashes: { ranges: [] },

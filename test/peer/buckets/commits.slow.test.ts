@@ -82,6 +82,8 @@ test('a write that follows another reports a lost majority as any other does', a
 test('a draft that others have staged is not committed if the writer cannot store it', async (t) => {
   using world = await open()
   const { disk, clock } = world.machines[0].sim.run
+  // The next commit must be the draft's, and not one that replicates the earlier writes.
+  await world.cluster.time.run(100)
   const { mock } = t.mock.method(disk, 'commit')
   const failLate = () => sleep(clock, 1_000).then(() => Promise.reject(new Error('an I/O error')))
   const writing = world.buckets[0].put('a', 'lost', () => mock.mockImplementationOnce(failLate))
