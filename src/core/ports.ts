@@ -55,6 +55,8 @@ export interface Using extends Abortable {
 export interface BlockReader {
   /** Throws NOT_FOUND, CORRUPT or REFERENCE_CHANGED, and never returns wrong bytes. The caller must not change them. */
   get(cid: CID, options?: Abortable & Passing): Promise<Block>
+  /** True for a stored block that is known to have no links under this CID's codec. Walks ask through `isLeaf`. */
+  isKnownLeaf?(cid: CID): boolean
   /**
    * Runs `work` as soon as the block is available, and resolves when it is done. The block's buffer may be reused
    * afterwards. Neither a failure nor the signal interrupts work that has begun. If this method is absent, use `get`.

@@ -9,13 +9,13 @@ import type { Random } from '../base/random.ts'
 import { type Block, codecs, impliedBytes } from './block.ts'
 import { BlockIndex } from './block-index.ts'
 import { limits } from './limits.ts'
-import type { BlockStore, LinksOf } from './ports.ts'
+import type { BlockReader, BlockStore, LinksOf } from './ports.ts'
 
 /** `index`: a block that has links or is DAG-CBOR. `data`: any other block. */
 export type Kind = 'data' | 'index'
 
 export interface WalkDeps {
-  readable: Pick<BlockStore, 'has' | 'get'>
+  readable: Pick<BlockStore, 'has' | 'get' | 'isKnownLeaf'>
   linksOf: LinksOf
   clock: Clock
   random: Random
@@ -97,6 +97,14 @@ export async function hasAllBlocks(
   return hasAll
 }
 
+/**
+ * True if a walk need not read the block to learn that it has no links. Every walk that only follows links must ask
+ * this instead of testing for the raw codec, or it reads all file data that has Kubo's default CIDs.
+ */
+export function isLeaf(reader: BlockReader, cid: CID): boolean {
+  return cid.code === codecs.raw || reader.isKnownLeaf?.(cid) === true
+}
+
 /** Equal for both versions of a CID. It includes the codec, because the same bytes have links only as a node. */
 export function keyOfNode({ code, multihash }: CID): string {
   return `${code.toString(36)} ${textOf(multihash.bytes)}`
@@ -160,6 +168,7 @@ async function linksAt(
   let block: Block
   try {
     if (!readable.has(cid)) return undefined
+    if (isLeaf(readable, cid)) return []
     block = await readable.get(cid, { signal })
   } catch {
     signal?.throwIfAborted()

@@ -4,6 +4,7 @@ import { missingBlock } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import type { BlockReader, LinksOf } from '../../core/ports.ts'
+import { isLeaf } from '../../core/walk.ts'
 import type { Context } from './context.ts'
 import { pinLimits } from './limits.ts'
 
@@ -45,14 +46,14 @@ export async function randomDescent(
   return pathSample === block ? [block] : [block, pathSample]
 }
 
-/** Reads up to `readsMax` blocks from the root down, in random order, and returns their links. Reads no raw block. */
+/** Reads up to `readsMax` blocks from the root down, in random order, and returns their links. Reads no known leaf. */
 export async function linkedCids(
-  { linksOf, random }: Pick<Context, 'linksOf' | 'random'>,
+  { readable, linksOf, random }: Pick<Context, 'linksOf' | 'random'> & { readable: BlockReader },
   { root, readsMax }: { root: CID; readsMax: number },
   read: (cid: CID) => Promise<Block>,
 ): Promise<CID[]> {
   const found = new Map<string, CID>()
-  const unread = root.code === codecs.raw ? [] : [root]
+  const unread = isLeaf(readable, root) ? [] : [root]
 
   for (let reads = 0; reads < readsMax && unread.length > 0; reads++) {
     const block = await read(removeRandom(unread, random))
@@ -60,7 +61,7 @@ export async function linkedCids(
     for (const link of linksIn(block, linksOf)) {
       if (found.has(link.toString())) continue
       found.set(link.toString(), link)
-      if (link.code !== codecs.raw) unread.push(link)
+      if (!isLeaf(readable, link)) unread.push(link)
     }
   }
 

@@ -89,6 +89,8 @@ export class Catalog implements AsyncDisposable {
    * catalog, this is false until a collection has recounted them.
    */
   knowsHeld: boolean
+  /** False for a catalog of an older potluck, until a walk of all roots has marked their leaves (leaf-marks.ts). */
+  knowsLeaves: boolean
   /** Called after each deferred change, so that `drain` can follow if no commit does. */
   onDeferred = (): void => {}
   onDrainFailure = (_error: unknown): void => {}
@@ -138,6 +140,7 @@ export class Catalog implements AsyncDisposable {
     this.tables = new DeferringMap(tables, textKeys, this.#queue)
 
     this.isRecovered = this.#meta.get('recovered') === 1
+    this.knowsLeaves = this.counts.blocks === 0 || this.#meta.get('knowsLeaves') === 1
     this.generation = this.#meta.get('generation') ?? 1
 
     this.#heldSince = this.#meta.get('heldSince') ?? 0
@@ -187,6 +190,10 @@ export class Catalog implements AsyncDisposable {
     } catch (error) {
       throw openError(error, path)
     }
+  }
+
+  get isFormatCurrent(): boolean {
+    return this.#isFormatCurrent
   }
 
   has(key: Uint8Array): boolean {
@@ -327,6 +334,7 @@ export class Catalog implements AsyncDisposable {
     }
     this.#totals.addDiskRows(values)
     values.recovered = Number(this.isRecovered)
+    values.knowsLeaves = Number(this.knowsLeaves)
 
     for (const [name, value] of Object.entries(values)) {
       if (this.#meta.get(name) !== value) this.#meta.put(name, value)

@@ -108,6 +108,7 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   const sweep = new BlockSweep(deps, marking, leaseThreshold, hasGrace)
   await sweep.run(options)
 
+  await deps.leafMarks.save()
   const haveFlagsChanged = updateCatalogFlags(deps, { isRequested })
   if (haveFlagsChanged) await flushCatalog(catalog)
   heldCount?.done()

@@ -1,7 +1,8 @@
 // The catalog entry of one block and its encoding: where the bytes are, when the block was written, and whether it is
 // held for the cluster. Entries of earlier catalog versions decode as they are.
 //
-// An entry begins with four varints: kind, size, generation and `since`. What follows depends on the kind:
+// An entry begins with four varints: kind plus 8 times `leafCodec`, size, generation and `since`. What follows depends
+// on the kind:
 //
 //   inline      [held [slot]]
 //   file        file ID, [held]
@@ -25,6 +26,8 @@ export interface Life {
   since: number
   /** Set if the block counts against the space that this peer offers to its cluster. */
   held?: Held | undefined
+  /** A codec under which the block is known to have no links (leaf-marks.ts). */
+  leafCodec?: number | undefined
 }
 
 export interface Held {
@@ -47,6 +50,8 @@ type InSharedFile = { kind: 'cloned'; fileId: string; offset: number }
 export type Entry = Life & (InCatalog | InOwnFile | InUsersFiles | InSharedFile)
 
 const kinds = ['inline', 'file', 'reference', 'cloned'] as const
+/** The first number of an entry has room for this many kinds. */
+const kindsMax = 8
 const idLength = 12
 const utf8Encoder = new TextEncoder()
 const utf8Decoder = new TextDecoder()
@@ -73,7 +78,8 @@ export function isSameCopy(current: Entry | undefined, before: Entry): boolean {
 }
 
 export function encodeEntry(entry: Entry): Uint8Array {
-  const fields = [kinds.indexOf(entry.kind), entry.sizeBytes, entry.generation, 2 * entry.since].map(varintBytes)
+  const kindAndCodec = kinds.indexOf(entry.kind) + kindsMax * (entry.leafCodec ?? 0)
+  const fields = [kindAndCodec, entry.sizeBytes, entry.generation, 2 * entry.since].map(varintBytes)
   const held = heldNumber(entry.held)
 
   if (entry.kind === 'reference') {
@@ -113,8 +119,10 @@ function heldOf(number: number): Pick<Life, 'held'> {
 
 export function decodeEntry(bytes: Uint8Array): Entry {
   const reader = new EntryReader(bytes)
-  const kind = kinds[reader.number()]
-  const life = { sizeBytes: reader.number(), generation: reader.number(), since: Math.floor(reader.number() / 2) }
+  const kindAndCodec = reader.number()
+  const kind = kinds[kindAndCodec % kindsMax]
+  const life: Life = { sizeBytes: reader.number(), generation: reader.number(), since: Math.floor(reader.number() / 2) }
+  if (kindAndCodec >= kindsMax) life.leafCodec = Math.floor(kindAndCodec / kindsMax)
 
   switch (kind) {
     case 'inline': {

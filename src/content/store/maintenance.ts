@@ -15,6 +15,7 @@ import type { SpreadFiles } from './disks/spread-files.ts'
 import type { GarbageEstimate } from './garbage.ts'
 import type { GcRoots } from './gc-roots.ts'
 import type { Grace } from './grace.ts'
+import type { LeafMarks } from './leaf-marks.ts'
 import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
 import { markAll, measureUnpinned } from './mark-only.ts'
 import type { MarkPhase } from './mark-phase.ts'
@@ -37,6 +38,7 @@ interface MaintenanceDeps {
   catalog: Catalog
   files: SpreadFiles
   garbage: GarbageEstimate
+  leafMarks: LeafMarks
   linksOf: LinksOf
   isChunkOf: CollectDeps['isChunkOf']
   oldestLease: () => number | undefined
@@ -143,6 +145,19 @@ export class StoreMaintenance {
     return measureUnpinned(this.#collectDeps(), pinned, options)
   }
 
+  async markLeaves(options: Abortable): Promise<void> {
+    const { catalog, leafMarks } = this.#deps
+    // Marks are recorded only in a catalog of the current format, which any change gives it.
+    await catalog.change(() => {})
+
+    await markAll(this.#collectDeps(), options)
+    await leafMarks.save()
+
+    await catalog.change(() => {
+      catalog.knowsLeaves = true
+    })
+  }
+
   /** Tidies clones in the background. After a failure, the next run handles the remaining clones. */
   tidySoon(): void {
     const { store, catalog, files, linksOf, closing, log } = this.#deps
@@ -155,8 +170,21 @@ export class StoreMaintenance {
   }
 
   #collectDeps(): Omit<CollectDeps, 'count'> & { loose: LooseBlocks; files: SpreadFiles } {
-    const { store, catalog, files, linksOf, isChunkOf, oldestLease } = this.#deps
+    const { store, catalog, files, linksOf, isChunkOf, oldestLease, leafMarks } = this.#deps
     const { pins, aliases, loose, grace, whole } = store
-    return { catalog, files, pins, aliases, loose, grace, whole, reader: store, linksOf, isChunkOf, oldestLease }
+    return {
+      catalog,
+      files,
+      pins,
+      aliases,
+      loose,
+      grace,
+      whole,
+      reader: store,
+      linksOf,
+      isChunkOf,
+      oldestLease,
+      leafMarks,
+    }
   }
 }

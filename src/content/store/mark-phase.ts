@@ -9,15 +9,17 @@
 // with its *generation*, the counter by which blocks are dated. A *held* block is one that is kept for the cluster.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { textOf } from '../../base/bytes.ts'
+import { bytesOfText, textOf } from '../../base/bytes.ts'
 import { codeOf } from '../../base/errors.ts'
 import { type Block, codecs, impliedBytes } from '../../core/block.ts'
 import type { BlockReader, LinksOf } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { hide, secretIn } from '../../core/sealed.ts'
+import { keyOfNode } from '../../core/walk.ts'
 import type { Aliases } from './aliases.ts'
 import type { Catalog } from './catalog.ts'
 import type { Root } from './gc-roots.ts'
+import type { LeafMarks } from './leaf-marks.ts'
 import { storeLimits } from './limits.ts'
 import { FingerprintSet, type Hash } from './mark-sets.ts'
 import { flagsOf, WalkedNodes } from './walked-nodes.ts'
@@ -26,6 +28,7 @@ export interface MarkPhaseDeps {
   catalog: Catalog
   reader: BlockReader
   linksOf: LinksOf
+  leafMarks: LeafMarks
   aliases?: Pick<Aliases, 'get'>
   /** True if a node shows that its child has no links, although the child's codec allows them. May throw. */
   isChunkOf?: ((parent: Block, child: CID) => boolean) | undefined
@@ -69,12 +72,14 @@ export class MarkPhase {
   }
 
   /** Whether the block is kept with everything below it, and whether all of that is held for the cluster. */
-  keepsWhole(key: Uint8Array, { isLeaf }: { isLeaf: boolean }): 'held' | 'kept' | undefined {
+  keepsWhole(nodeKey: string, { isLeaf }: { isLeaf: boolean }): 'held' | 'kept' | undefined {
+    // `keyOfNode` gives the codec, a space and the multihash.
+    const key = bytesOfText(nodeKey.slice(nodeKey.indexOf(' ') + 1))
     if (!this.isMarked(key)) return undefined
 
     if (isLeaf) return this.isHeld(key) ? 'held' : 'kept'
 
-    return this.#walkedNodes.fullWalkOf(key)
+    return this.#walkedNodes.fullWalkOf(nodeKey)
   }
 
   /** Marks what a root keeps. Returns false if a pin lacks a block, or a named root has lost a node. */
@@ -98,7 +103,7 @@ export class MarkPhase {
 
       const key = cid.multihash.bytes
       const isLeaf = cid.code === codecs.raw || !root.recursive
-      if (!isLeaf && !this.#walkedNodes.begin(key, flags)) continue
+      if (!isLeaf && !this.#walkedNodes.begin(keyOfNode(cid), flags)) continue
 
       // Marked even if absent: it may be restored before the sweep.
       this.#markKey(key, isHeld)
@@ -134,9 +139,11 @@ export class MarkPhase {
   /** Queues the children of a node. Returns false if the node makes its root incomplete. */
   async #expand(visit: Visit, root: Root, toVisit: Visit[]): Promise<boolean> {
     const { cid } = visit
-    const { catalog, reader } = this.#deps
+    const { catalog, reader, leafMarks } = this.#deps
     const { signal } = this.#options
     const key = cid.multihash.bytes
+
+    if (leafMarks.has(cid)) return root.isNamed || this.#isAvailable(cid)
 
     // A node on a disconnected disk is not available, but the catalog still lists it. It is not treated as absent, and
     // reading it fails below.
@@ -170,13 +177,17 @@ export class MarkPhase {
   }
 
   #queueLinks(cid: CID, block: Block, root: Root, toVisit: Visit[]): void {
-    const { linksOf } = this.#deps
+    const { linksOf, leafMarks } = this.#deps
     const skipRaw = root.metadataOnly === true
     // A private folder's plaintext is stored under *hidden* CIDs, which include a secret. The links in a node lack that
     // secret, so it is copied from the node's own CID.
     const secret = secretIn(cid)
 
-    for (const link of linksOf(block, { skipRaw })) {
+    const links = linksOf(block, { skipRaw })
+    // With `skipRaw`, an empty list does not show that the block has no links.
+    if (links.length === 0 && !skipRaw) leafMarks.noteLinkless(block)
+
+    for (const link of links) {
       if (skipRaw && link.code === codecs.raw) continue
       toVisit.push({ cid: secret ? hide(link, secret) : link, parent: block })
     }

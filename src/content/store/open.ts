@@ -52,6 +52,7 @@ import { GcRoots } from './gc-roots.ts'
 import { Grace } from './grace.ts'
 import { GraceRoom } from './grace-room.ts'
 import { HashThreads } from './hash-threads.ts'
+import { LeafMarks } from './leaf-marks.ts'
 import { StoreLease } from './lease.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import { LooseBlocks, type LooseSize } from './loose-blocks.ts'
@@ -144,6 +145,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #passing: PassingReader
   readonly #reads: StoredReads
   readonly #fresh: FreshBlocks
+  readonly #leafMarks: LeafMarks
   readonly #maintenance: StoreMaintenance
   readonly #log: Log
   readonly #leases = new Set<StoreLease>()
@@ -186,6 +188,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     })
     this.#passing = new PassingReader({ catalog, files, clock })
     this.#fresh = new FreshBlocks(clock)
+    this.#leafMarks = new LeafMarks({ catalog, log })
 
     const collect = (): Promise<Collected> => this.gc({ signal: this.#closing.signal })
     this.cache = new Cache({ catalog, clock, log, collect })
@@ -202,6 +205,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       catalog,
       files,
       references: this.references,
+      leafMarks: this.#leafMarks,
       log,
       onDamage: (blocks) => {
         this.#fresh.forget()
@@ -214,6 +218,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       catalog,
       files,
       garbage: this.#garbage,
+      leafMarks: this.#leafMarks,
       linksOf: deps.linksOf,
       isChunkOf: deps.isChunkOf,
       oldestLease: () => this.#oldestLease(),
@@ -241,6 +246,20 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
     const entry = this.#catalog.entry(cid.multihash.bytes)
     return entry ? entry.kind === 'reference' : this.references.sizeOf(cid) !== undefined
+  }
+
+  isKnownLeaf(cid: CID): boolean {
+    return this.#leafMarks.has(cid) && this.#catalog.has(cid.multihash.bytes)
+  }
+
+  /** False for a store of an older potluck, until `markLeaves` has run to its end. */
+  get knowsLeaves(): boolean {
+    return this.#catalog.knowsLeaves
+  }
+
+  /** Walks all roots, and reads the leaves that lack a mark. If it is stopped, the marks made so far are kept. */
+  markLeaves(options: Abortable = {}): Promise<void> {
+    return this.#maintenance.markLeaves(options)
   }
 
   takeFresh({ multihash }: CID): boolean {

@@ -6,7 +6,9 @@ import type { Catalog } from './catalog.ts'
 import type { Packed } from './disks/spread-writer.ts'
 import type { Entry, Life } from './entry.ts'
 
-export type PendingBlock =
+export type PendingBlock = Pick<Life, 'leafCodec'> & PendingCopy
+
+type PendingCopy =
   /** A small block, or a node (a block with links). With added disks, a small block may go into a pack instead. */
   | { kind: 'inline'; key: Uint8Array; bytes: Uint8Array; isNode: boolean }
   | { kind: 'file'; key: Uint8Array; sizeBytes: number; fileId: string }
@@ -43,9 +45,10 @@ export function applyPendingBlock(
   const old = catalog.listed(key)
 
   const { generation, held } = protectionOf(catalog, lease, old)
+  const leafCodec = old?.leafCodec ?? pending.leafCodec
 
   if (pending.kind === 'touch' || keepsOldCopy(catalog, old, pending)) {
-    if (old) catalog.set(key, { ...old, generation, held }, { old })
+    if (old) catalog.set(key, { ...old, generation, held, leafCodec }, { old })
     // The new copy is redundant: flag its pack for compaction, or have its file deleted.
     if (packed) catalog.clones.note({ fileId: packed.fileId, isUnneeded: true, isLost: false })
     return pending.kind === 'file' ? [{ key, fileId: pending.fileId }] : []
@@ -53,7 +56,7 @@ export function applyPendingBlock(
 
   // `since` says from when on the store has had the block. Replacing its copy does not change that.
   const since = old?.since ?? lease.generation
-  const life = { generation, since, held }
+  const life = { generation, since, held, leafCodec }
   const entry: Entry = packed ? { kind: 'cloned', ...packed, ...life } : newEntry(catalog, pending, life)
   catalog.set(key, entry, { old })
 

@@ -33,6 +33,10 @@ export class ReadableBlocks implements BlockStore {
     return this.#deps.store.isReference(cid)
   }
 
+  isKnownLeaf(cid: CID): boolean {
+    return this.#deps.store.isKnownLeaf(cid)
+  }
+
   sizeOf(cid: CID): number | undefined {
     const sizeBytes = this.#deps.store.sizeOf(cid)
     if (sizeBytes !== undefined) return sizeBytes

@@ -98,7 +98,8 @@ function replaceEntry(catalog: Catalog, copy: Copy, { ownFiles, packPlaces }: Wr
     return false
   }
 
-  const life = { sizeBytes: bytes.byteLength, generation: old.generation, since: old.since, held: old.held }
+  const { generation, since, held, leafCodec } = old
+  const life = { sizeBytes: bytes.byteLength, generation, since, held, leafCodec }
   if (file) {
     catalog.set(key, { kind: 'file', fileId: file.fileId, ...life })
   } else if (place) {

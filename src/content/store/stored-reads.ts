@@ -11,6 +11,7 @@ import type { Catalog, Listed } from './catalog.ts'
 import type { SpreadFiles } from './disks/spread-files.ts'
 import { type Entry, isSameCopy } from './entry.ts'
 import { notFound, referenceChanged, StoreError } from './errors.ts'
+import type { LeafMarks } from './leaf-marks.ts'
 import type { StoreReferences } from './references.ts'
 import { discard } from './repair.ts'
 
@@ -18,6 +19,7 @@ interface StoredReadsDeps {
   catalog: Catalog
   files: SpreadFiles
   references: StoreReferences
+  leafMarks: LeafMarks
   log: Log
   /** Called with the number of blocks found corrupt or missing, whether or not they can be repaired. */
   onDamage: (blocks: number) => void
@@ -39,6 +41,7 @@ export class StoredReads {
     const { entry, bytes } = await this.unverified(cid, options)
     // A referenced block was verified when it was read. Hashing dominates the cost of a read, so do not repeat it.
     const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
+    if (block && entry) this.#deps.leafMarks.noteRead(block, entry)
     if (block) return block
 
     if (entry) await this.repairOrDiscard([{ key: cid.multihash.bytes, entry }])

@@ -1,5 +1,7 @@
 // Remembers how the mark phase of garbage collection has walked each DAG node, so that it repeats no walk. The map is
-// exact, because skipping a node by mistake would delete its children.
+// exact, because skipping a node by mistake would delete its children. Its keys are those of `keyOfNode`, since the same
+// bytes can have other links under another codec.
+import { bytesOfText } from '../../base/bytes.ts'
 import { FlagMap, type Hash } from './mark-sets.ts'
 
 interface WalkKind {
@@ -28,15 +30,15 @@ export class WalkedNodes {
   }
 
   /** Records a walk of a node. Returns false if earlier walks have covered all that this one would mark. */
-  begin(key: Uint8Array, flags: number): boolean {
-    const earlierFlags = this.#flags.set(key, flags)
+  begin(nodeKey: string, flags: number): boolean {
+    const earlierFlags = this.#flags.set(bytesOfText(nodeKey), flags)
     return (earlierFlags & flags) !== flags
   }
 
   /** Whether a full walk of the node has marked its blocks as held, or only as kept. Undefined if there was none. */
-  fullWalkOf(key: Uint8Array): 'held' | 'kept' | undefined {
+  fullWalkOf(nodeKey: string): 'held' | 'kept' | undefined {
     // `set` adds flags and returns the earlier ones, so adding none reads them.
-    const flags = this.#flags.set(key, 0)
+    const flags = this.#flags.set(bytesOfText(nodeKey), 0)
     if (flags & walkFlags.heldFull) return 'held'
     return flags & walkFlags.full ? 'kept' : undefined
   }

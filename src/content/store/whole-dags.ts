@@ -7,7 +7,6 @@
 // 2. The collection calls `takeRelied` and keeps those DAGs, until no more are returned.
 // 3. `retain` drops the entries of all DAGs that the collection does not keep completely.
 import type { CID } from 'multiformats/cid'
-import { bytesOfText } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, KnownDags, Shortcuts } from '../../core/ports.ts'
@@ -112,9 +111,7 @@ export class WholeDags implements KnownDags {
     this.#newlyRelied = undefined
 
     for (const [key, entry] of this.#entries) {
-      // A key is the codec, a space and the multihash.
-      const multihash = bytesOfText(key.slice(key.indexOf(' ') + 1))
-      const keptAs = marking.keepsWhole(multihash, entry)
+      const keptAs = marking.keepsWhole(key, entry)
       const mayLoseBlocks = !keptAs
       if (mayLoseBlocks) this.#entries.delete(key)
       else entry.isHeld &&= keptAs === 'held'

@@ -33,6 +33,7 @@ import { tagOf } from './file-ids.ts'
 import type { FreshBlocks } from './fresh-blocks.ts'
 import type { Grace } from './grace.ts'
 import type { GraceRoom } from './grace-room.ts'
+import { leafCodecOf } from './leaf-marks.ts'
 import { storeLimits } from './limits.ts'
 import { uses } from './locations.ts'
 import { applyPendingBlock, type PendingBlock } from './pending-block.ts'
@@ -135,8 +136,9 @@ export class StoreWriter implements BlockWriter {
     // In a store with added disks, DAG nodes are marked to stay in the catalog instead of going into a pack or file.
     const isNode = this.#files.isSpread && staysInCatalog(block)
     const isInline = isNode || sizeBytes <= limits.inlineBytesMax
-    if (isInline) this.#enqueue({ kind: 'inline', key, bytes: block.lasting().bytes, isNode }, sizeBytes)
-    else this.#startFile(key, block)
+    const leafCodec = leafCodecOf(block)
+    if (isInline) this.#enqueue({ kind: 'inline', key, bytes: block.lasting().bytes, isNode, leafCodec }, sizeBytes)
+    else this.#startFile(key, block, leafCodec)
   }
 
   /** Stores a block as a reference to a user's file. The location is kept while the catalog lists the block. */
@@ -308,7 +310,7 @@ export class StoreWriter implements BlockWriter {
     this.#throwFailure()
   }
 
-  #startFile(key: Uint8Array, { bytes, memory }: Block): void {
+  #startFile(key: Uint8Array, { bytes, memory }: Block, leafCodec: number | undefined): void {
     const name = textOf(key)
     this.#writing.add(name)
     memory?.hold()
@@ -319,7 +321,7 @@ export class StoreWriter implements BlockWriter {
         // The bytes are on the disk, so they no longer count as memory; the block still waits for its commit.
         (fileId) => {
           this.#backlog.memoryBytes -= bytes.byteLength
-          this.#enqueue({ kind: 'file', key, sizeBytes: bytes.byteLength, fileId })
+          this.#enqueue({ kind: 'file', key, sizeBytes: bytes.byteLength, fileId, leafCodec })
         },
         (error) => {
           this.#backlog.memoryBytes -= bytes.byteLength

@@ -36,6 +36,10 @@ export class ContentFetcher implements BlockReader {
     return local ?? (await this.#withSession(cid, (session) => session.get(cid, options)))
   }
 
+  isKnownLeaf(cid: CID): boolean {
+    return this.#deps.store.isKnownLeaf?.(cid) === true
+  }
+
   async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
     const local = await this.#readLocal(cid, options)
     if (local) return await work(local)

@@ -39,6 +39,10 @@ class HiddenBlocks implements BlockStore {
     return this.#storeOf(cid).sizeOf(this.hide(cid))
   }
 
+  isKnownLeaf(cid: CID): boolean {
+    return this.#storeOf(cid).isKnownLeaf?.(this.hide(cid)) === true
+  }
+
   isReference(cid: CID): boolean {
     return this.#storeOf(cid).isReference?.(this.hide(cid)) === true
   }

@@ -40,6 +40,10 @@ export class SealedBlocks implements BlockStore {
     return source && sizeBytes !== undefined ? sizeBytes + sealingBytes : sizeBytes
   }
 
+  isKnownLeaf(cid: CID): boolean {
+    return this.#isVisible(cid) && this.#deps.store.isKnownLeaf?.(cid) === true
+  }
+
   isReference(cid: CID): boolean {
     return this.#deps.store.isReference?.(this.sourceOf(cid)?.hidden ?? cid) === true
   }

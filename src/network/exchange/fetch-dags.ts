@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { type Block, codecs, isSealed, requireKnownHash } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, DagOptions, LinksOf } from '../../core/ports.ts'
+import { isLeaf } from '../../core/walk.ts'
 import type { Awaiting, Listener } from './arrivals.ts'
 import { DagRequests } from './dag-requests.ts'
 import { Frontier } from './frontier.ts'
@@ -97,7 +98,7 @@ class FetchWalk {
   /** Decides what a block needs. If it is stored and is to be kept, also protects it from garbage collection. */
   stepFor(cid: CID): BlockStep {
     const { store, writer } = this.#deps
-    const { rereads, isVerified, onLeaf } = this.#options
+    const { rereads, isVerified, onLeaf, linksOf } = this.#options
 
     // `touch` returns whether the block is stored, and if so adds it to the writer's lease.
     const mayLease = this.#isKept && !this.isCopied(cid)
@@ -108,8 +109,9 @@ class FetchWalk {
     if (onLeaf) return 'read'
     if (rereads && !isVerified?.(cid)) return isSealed(cid) ? 'derive or read' : 'read'
 
-    const mayHaveLinks = cid.code !== codecs.raw
-    return mayHaveLinks ? 'read' : 'nothing'
+    // A caller's own `linksOf` also inspects dag-cbor values, to decode or to refuse them.
+    if (linksOf && cid.code === codecs.dagCbor) return 'read'
+    return isLeaf(store, cid) ? 'nothing' : 'read'
   }
 
   /** True if the block is stored as a reference to a user's file, and this fetch must copy it into the store. */

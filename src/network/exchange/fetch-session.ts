@@ -139,6 +139,10 @@ export class Session implements FetchSession {
     })
   }
 
+  isKnownLeaf(cid: CID): boolean {
+    return this.#deps.store.isKnownLeaf?.(cid) === true
+  }
+
   report(): FetchReport {
     return this.#tally.report()
   }

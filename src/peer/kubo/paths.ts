@@ -118,6 +118,7 @@ function plainContentOf(content: Content, linksOf: LinksOf): PlainContent {
 
   return {
     get: async (cid, options) => await content.get(refusePrivateBlock(cid), options),
+    isKnownLeaf: (cid) => content.isKnownLeaf?.(refusePrivateBlock(cid)) === true,
     fetchDag: (cid, options) => content.fetchDag(cid, { ...options, linksOf: plainLinksOf }),
     ...(use && { use: async (cid, work, options) => await use(refusePrivateBlock(cid), work, options) }),
   }

@@ -16,6 +16,7 @@ import { type Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { lastName } from '../../core/ref.ts'
+import { isLeaf } from '../../core/walk.ts'
 import { rpcLimits } from './limits.ts'
 import { cidOf, type RpcContext, readAt, runAt } from './paths.ts'
 
@@ -131,7 +132,7 @@ export async function* linksAt(
     depth: number,
     options: Abortable,
   ): ReturnType<typeof linksAt> {
-    if (depth >= depthMax || from.code === codecs.raw) return
+    if (depth >= depthMax || isLeaf(reader, from)) return
     if (depth > limits.dagDepthMax || visited.size > limits.walkNodesMax)
       throw new FilesError('DAG_TOO_LARGE', 'the DAG is too large or too deep to list')
 

@@ -6,6 +6,7 @@ import { declaredDagBytes, linksOf } from '../../content/files/unixfs/links.ts'
 import { attributesOf, unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { codecs, impliedBytes } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
+import { isLeaf } from '../../core/walk.ts'
 import { refusePrivateBlock } from '../ground/reading/read-rules.ts'
 import { NodeError } from '../home/errors.ts'
 import type { RpcContext } from './paths.ts'
@@ -49,7 +50,7 @@ export function localityOf({ deps, signal }: RpcContext, root: CID): Promise<Loc
   async function localBytesOf(cid: CID, depth: number, options: Abortable): Promise<number> {
     const sizeBytes = impliedBytes(cid)?.byteLength ?? deps.readable.sizeOf(refusePrivateBlock(cid))
     if (sizeBytes === undefined) isComplete = false
-    if (sizeBytes === undefined || cid.code === codecs.raw) return sizeBytes ?? 0
+    if (sizeBytes === undefined || isLeaf(deps.readable, cid)) return sizeBytes ?? 0
 
     const knownBytes = bytesByNode.get(keyOf(cid))
     if (knownBytes !== undefined) return knownBytes

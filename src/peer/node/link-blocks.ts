@@ -8,8 +8,8 @@ import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { type CountingLog, logged } from '../../base/failures.ts'
 import type { Store } from '../../content/store/open.ts'
-import { codecs } from '../../core/block.ts'
 import type { LinksOf, Table } from '../../core/ports.ts'
+import { isLeaf } from '../../core/walk.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
 import { NodeError } from '../home/errors.ts'
 
@@ -159,7 +159,7 @@ export class LinkBlocks {
     for (let cid = toVisit.pop(); cid; cid = toVisit.pop()) {
       signal?.throwIfAborted()
       yield cid
-      if (cid.code === codecs.raw || visited.has(keyOf(cid))) continue
+      if (isLeaf(store, cid) || visited.has(keyOf(cid))) continue
 
       visited.add(keyOf(cid))
       const block = await store.get(cid).catch(logged(log, 'read a block of a link or pin', signal))

@@ -8,8 +8,8 @@ import { textOf } from '../../base/bytes.ts'
 import { type CountingLog, logged } from '../../base/failures.ts'
 import { isClusterPin } from '../../content/pins/pin.ts'
 import type { Store } from '../../content/store/open.ts'
-import { codecs } from '../../core/block.ts'
 import type { LinksOf } from '../../core/ports.ts'
+import { isLeaf } from '../../core/walk.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
 import { NodeError } from '../home/errors.ts'
 import { clusterTables } from '../home/tables.ts'
@@ -76,7 +76,7 @@ export class PublicPins {
       signal?.throwIfAborted()
       if (this.hasBlock(cid)) continue
 
-      if (cid.code !== codecs.raw) {
+      if (!isLeaf(store, cid)) {
         const block = await store.get(cid).catch(logged(log, 'read a public pin', signal))
         if (!block) continue
 

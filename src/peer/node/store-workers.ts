@@ -25,11 +25,26 @@ export function runStoreWorkers(
     diskWorkers.push(scope.use(new StoreWatch({ home, store, activities, events, folderPaths, clock })))
   }
 
+  const otherWorkers: Worker[] = [scrub, pieces]
+  if (!store.knowsLeaves) otherWorkers.push(leafMarking(store))
+
   // A worker that is given an activity rests while that part of the peer is idle. Without disk events, the workers that
   // watch the disks get none, because they must keep polling.
   const diskActivity = events ? activities?.store : undefined
   const diskLoops = runWorkers(scope, { clock, log, activity: diskActivity }, diskWorkers)
-  const otherLoops = runWorkers(scope, { clock, log, activity: activities?.store }, [scrub, pieces])
+  const otherLoops = runWorkers(scope, { clock, log, activity: activities?.store }, otherWorkers)
 
   return [...diskLoops, ...otherLoops]
+}
+
+/** Marks the leaves in a store of an older potluck, once. */
+function leafMarking(store: OnlineDeps['store']): Worker {
+  return {
+    name: 'recording which blocks have no links',
+    status: () => (store.knowsLeaves ? 'done' : 'reading the blocks that an earlier version has stored'),
+    async step(signal) {
+      if (!store.knowsLeaves) await store.markLeaves({ signal })
+      return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
+    },
+  }
 }

@@ -2,10 +2,10 @@
 // *bound* is an upper limit on the bytes at and below it. A *family* is a set of DAGs that share blocks.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { type Block, codecs } from '../../../core/block.ts'
+import type { Block } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
-import { keyOfNode } from '../../../core/walk.ts'
+import { isLeaf, keyOfNode } from '../../../core/walk.ts'
 import { linksOf } from '../unixfs/links.ts'
 
 export type Reader = BlockReader & Pick<BlockStore, 'sizeOf'>
@@ -73,8 +73,8 @@ export async function survey(
       continue
     }
 
-    // A raw leaf has no links, so it need not be read if the store knows its size.
-    const leafBytes = cid.code === codecs.raw ? reader.sizeOf(cid) : undefined
+    // A leaf has no links, so it need not be read if the store knows its size.
+    const leafBytes = isLeaf(reader, cid) ? reader.sizeOf(cid) : undefined
     if (leafBytes !== undefined) {
       walk.enterBlock(key, leafBytes, [])
     } else {

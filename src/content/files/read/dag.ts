@@ -6,6 +6,7 @@ import { textOf } from '../../../base/bytes.ts'
 import { type Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
+import { isLeaf } from '../../../core/walk.ts'
 import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
 import { linksOf } from '../unixfs/links.ts'
@@ -56,7 +57,7 @@ export type SizingReader = BlockReader & Partial<Pick<BlockStore, 'sizeOf'>>
 /** Counts a DAG's blocks and bytes, without reading leaves whose sizes the reader knows. Throws as `walkDag` does. */
 export async function measureDag(reader: SizingReader, root: CID, options: Abortable = {}): Promise<DagSize> {
   const rules = onceEach({
-    knownSizeOf: (cid) => reader.sizeOf?.(cid),
+    knownSizeOf: (cid) => (isLeaf(reader, cid) ? reader.sizeOf?.(cid) : undefined),
     resultOf: (block, leafBytes) => block?.bytes.byteLength ?? leafBytes ?? 0,
   })
 
@@ -74,7 +75,7 @@ const nearRoot = { nodesMax: 32, linksMax: 1_024 }
 /** True if a breadth-first search of the first few nodes finds `part` below `root`. */
 export async function isNearRoot(reader: BlockReader, root: CID, part: CID, options: Abortable): Promise<boolean> {
   const partKey = keyOf(part)
-  const nodes = root.code === codecs.raw ? [] : [root]
+  const nodes = isLeaf(reader, root) ? [] : [root]
   let linkCount = 0
 
   for (const cid of nodes) {
@@ -84,7 +85,7 @@ export async function isNearRoot(reader: BlockReader, root: CID, part: CID, opti
     linkCount += links.length
     if (linkCount > nearRoot.linksMax) return false
 
-    const children = links.filter(({ code }) => code !== codecs.raw)
+    const children = links.filter((link) => !isLeaf(reader, link))
     nodes.push(...children.slice(0, nearRoot.nodesMax - nodes.length))
   }
   return false
@@ -95,8 +96,8 @@ export function tooLarge(): FilesError {
 }
 
 interface Visitor<Result> {
-  /** The size of a raw leaf, if it need not be read. */
-  knownSizeOf(leaf: CID): number | undefined
+  /** The size of a leaf that need not be read; undefined for any other block. */
+  knownSizeOf(cid: CID): number | undefined
   /** What the walk yields for a block, or for a leaf that was not read. */
   resultOf(block: Block | undefined, leafBytes: number | undefined): Result
 }
@@ -112,7 +113,6 @@ function onceEach<Result>({ knownSizeOf, resultOf }: Visitor<Result>): WalkRules
     cidOf(item) {
       const { cid } = item
       if (seen.has(cid)) return undefined
-      if (cid.code !== codecs.raw) return cid
 
       // A leaf is read only if its size is unknown. The size is kept in the item for `expand`.
       item.leafBytes = knownSizeOf(cid)

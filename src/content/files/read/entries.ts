@@ -3,17 +3,16 @@
 import type { CID } from 'multiformats/cid'
 import { missingBlock } from '../../../base/failures.ts'
 import { isPrivateBlock } from '../../../core/block.ts'
-import type { BlockStore } from '../../../core/ports.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { isLeaf } from '../../../core/walk.ts'
 import { FilesError } from '../errors.ts'
 import { linksOf } from '../unixfs/links.ts'
 import { unixfsOf } from '../unixfs/unixfs.ts'
 
 /** Undefined if the block cannot be read. Links to the blocks of private folders are left out. */
-export async function entriesBelow(
-  store: Pick<BlockStore, 'get'>,
-  cid: CID,
-  signal: AbortSignal,
-): Promise<CID[] | undefined> {
+export async function entriesBelow(store: BlockReader, cid: CID, signal: AbortSignal): Promise<CID[] | undefined> {
+  if (isLeaf(store, cid)) return []
+
   const block = await store.get(cid, { signal }).catch(missingBlock)
   signal.throwIfAborted()
   if (!block) return undefined

@@ -5,6 +5,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { codecs, impliedBytes } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
+import { isLeaf } from '../../../core/walk.ts'
 import { linksOf } from '../unixfs/links.ts'
 import { Seen } from './dag.ts'
 
@@ -48,7 +49,7 @@ async function incompleteAmong<T extends { cid: CID }>(
     const absentCids = new Set(await absent(needed))
     for (const { file, cid } of level) if (absentCids.has(cid)) incomplete.add(file)
 
-    const nodes = level.filter(({ file, cid }) => cid.code !== codecs.raw && !incomplete.has(file))
+    const nodes = level.filter(({ file, cid }) => !isLeaf(reader, cid) && !incomplete.has(file))
     level = []
     await eachOf(nodes, nodesAtOnce, async ({ file, cid }) => {
       // An unreadable node makes its file incomplete. Only cancellation is passed on.

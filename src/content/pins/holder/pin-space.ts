@@ -36,6 +36,7 @@ export async function newBytesOf(deps: Context, attempt: Attempt, lease: Lease):
       if (store.heldSizeOf(cid) === 0) unheldNodeBytes += block.bytes.byteLength
       return block
     },
+    isKnownLeaf: (cid: CID) => store.isKnownLeaf?.(cid) === true,
     sizeOf: (cid: CID) => {
       const sizeBytes = store.heldSizeOf(cid)
       // Lease the block, since a garbage collection may be about to delete it.
@@ -59,7 +60,11 @@ async function extensionBytesOf(deps: Context, { replica, signal }: Attempt, ses
     if (store.heldSizeOf(cid) === 0) mostBytes += store.sizeOf(cid) ?? limits.blockBytesMax
   }
 
-  const readable = { has: () => true, get: (cid: CID) => session.get(cid, { signal }) }
+  const readable = {
+    has: () => true,
+    get: (cid: CID) => session.get(cid, { signal }),
+    isKnownLeaf: (cid: CID) => store.isKnownLeaf?.(cid) === true,
+  }
   const skips = (node: CID): boolean => store.whole?.has(node, { isHeld: true }) === true
   await walkBlocks({ ...deps, readable }, replica.cid, count, { skips, signal })
   return mostBytes

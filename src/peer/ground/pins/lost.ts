@@ -45,6 +45,7 @@ export async function lostFilesOfPin(
 /** Asks whether any member has a block before fetching it, because a fetch would only fail after its timeout. */
 function probingReader(pins: Components['pins'], session: BlockReader): BlockReader {
   return {
+    isKnownLeaf: (cid) => session.isKnownLeaf?.(cid) === true,
     async get(cid, options) {
       const { absent } = await pins.pool.groups.probe([cid], options)
       if (absent.length > 0) throw new PinsError('NOT_KEPT', `no member has ${cid}`)

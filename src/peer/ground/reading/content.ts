@@ -137,6 +137,10 @@ export class OnlineContent implements Content {
     }
   }
 
+  isKnownLeaf(cid: CID): boolean {
+    return this.#store.isKnownLeaf?.(cid) === true
+  }
+
   async use(cid: CID, work: (block: Block) => Promise<void>, options?: Using): Promise<void> {
     const session = this.#requireSession()
     if (session.use) await this.#watched(session.use(cid, work, options))

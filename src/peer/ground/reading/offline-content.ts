@@ -34,6 +34,10 @@ export class OfflineContent {
     }
   }
 
+  isKnownLeaf(cid: CID): boolean {
+    return this.#store.isKnownLeaf?.(cid) === true
+  }
+
   fetchDag(root: CID, options?: DagOptions): Promise<void> {
     return this.#leaseDags([root], options)
   }
@@ -85,6 +89,7 @@ export class OfflineContent {
         if (!isInStore) await writer.put(block, options)
         return block
       },
+      isKnownLeaf: (cid: CID) => this.isKnownLeaf(cid),
       sizeOf: (cid: CID) => {
         const isInStore = tryLease(cid)
         // A caller that gives `linksOf` reads the leaves itself, so they are not copied.

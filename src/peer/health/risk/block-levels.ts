@@ -4,7 +4,8 @@ import type { CID } from 'multiformats/cid'
 import { Seen } from '../../../content/files/read/dag.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import type { GroupState } from '../../../content/pins/verdict.ts'
-import { codecs, impliedBytes } from '../../../core/block.ts'
+import { impliedBytes } from '../../../core/block.ts'
+import { isLeaf } from '../../../core/walk.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { type Check, isOnlyThisMachine } from './evidence.ts'
 import { type Exposure, type Level, levels } from './exposure.ts'
@@ -50,7 +51,7 @@ export async function levelOfContent(
 
   for (let cid = toVisit.pop(); cid && worst < levels.loss; cid = toVisit.pop()) {
     worst = Math.max(worst, levelOf(cid))
-    if (cid.code === codecs.raw || !seen.add(cid)) continue
+    if (isLeaf(state.reader, cid) || !seen.add(cid)) continue
 
     // Probe first, because fetching a block that no member has would wait until the timeout.
     const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0

@@ -3,9 +3,10 @@
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../../base/errors.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
-import { codecs, keyOfBlock } from '../../../core/block.ts'
+import { keyOfBlock } from '../../../core/block.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { BlockReader } from '../../../core/ports.ts'
+import { isLeaf } from '../../../core/walk.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
 import type { Online } from '../../node/online.ts'
 import { copyIdOf } from './copy-table.ts'
@@ -66,14 +67,14 @@ async function walkPublications(
   return found
 }
 
-/** Reads no raw leaves. */
+/** Reads no leaves. */
 async function contains(reader: BlockReader, root: CID, key: string, signal: AbortSignal): Promise<boolean> {
   const expanded = new Set<string>()
   const pending = [root]
 
   for (let cid = pending.pop(); cid; cid = pending.pop()) {
     if (keyOfBlock(cid) === key) return true
-    if (cid.code === codecs.raw || expanded.has(`${cid}`)) continue
+    if (isLeaf(reader, cid) || expanded.has(`${cid}`)) continue
 
     expanded.add(`${cid}`)
     for (const link of linksOf(await reader.get(cid, { signal }))) pending.push(link)

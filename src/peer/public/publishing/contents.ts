@@ -7,6 +7,7 @@ import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { listsGroupBlocks } from '../../../content/pins/pool.ts'
 import { type Block, codecs, isPrivateBlock, keyOfBlock } from '../../../core/block.ts'
 import type { BlockStore } from '../../../core/ports.ts'
+import { isLeaf } from '../../../core/walk.ts'
 import { decodeState, nodes } from '../../../folders/map/encoding.ts'
 import { NodeError } from '../../home/errors.ts'
 
@@ -57,7 +58,7 @@ export interface Contents {
   isWhole: boolean
 }
 
-/** Walks the stored part of a DAG without reading its raw leaves. Throws DAG_TOO_LARGE, and as `publicLinks` does. */
+/** Walks the stored part of a DAG without reading its file data. Throws DAG_TOO_LARGE, and as `publicLinks` does. */
 export async function storedContents(store: BlockStore, root: CID, { signal }: Abortable): Promise<Contents> {
   const contents = { keys: new Set<string>(), storedBytes: 0, isWhole: true }
   // The nodes whose links have been followed, by codec and key. The key alone would not do: the same bytes can be a
@@ -82,7 +83,9 @@ export async function storedContents(store: BlockStore, root: CID, { signal }: A
       throw new FilesError('DAG_TOO_LARGE', `${root} has over ${blocksMax} blocks; publish it in parts`)
 
     const node = `${cid.code}/${key}`
-    if (cid.code === codecs.raw || expanded.has(node)) continue
+    // `publicLinks` must see every dag-cbor value, since a folder's metadata need not have links.
+    const isData = cid.code !== codecs.dagCbor && isLeaf(store, cid)
+    if (isData || expanded.has(node)) continue
     expanded.add(node)
 
     const block = await store.get(cid, { signal }).catch(missingBlock)

@@ -9,6 +9,7 @@ import type { Clock } from '../../../../base/clock.ts'
 import { linksOf } from '../../../../content/files/unixfs/links.ts'
 import { codecs } from '../../../../core/block.ts'
 import type { BlockReader } from '../../../../core/ports.ts'
+import { isLeaf } from '../../../../core/walk.ts'
 import { guestTimes } from '../limits.ts'
 
 /** It includes the codec, so that a guest cannot have a file's bytes read as a node with links. */
@@ -32,7 +33,8 @@ export class ShownBlocks {
     const breaks = new Breaks(this.#clock)
     const read = async (node: CID): Promise<void> => {
       await breaks.due(options)
-      for (const link of linksOf(await reader.get(node, options))) this.#add(link)
+      const links = isLeaf(reader, node) ? [] : linksOf(await reader.get(node, options))
+      for (const link of links) this.#add(link)
       this.#unreadNodes.delete(keyOf(node))
     }
 
