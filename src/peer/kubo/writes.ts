@@ -137,7 +137,7 @@ export function importCars(
   pin: boolean,
 ): Promise<ImportedCars> {
   // The call succeeds even if a root cannot be pinned, or does not reach all blocks.
-  return withWriter(context, { isUnpinned: true }, async (writer, lease, signal) => {
+  return withWriter(context, { isHeldNext: pin, isUnpinned: true }, async (writer, lease, signal) => {
     const result: ImportedCars = { roots: [], blocks: 0, sizeBytes: 0 }
     const distinctRoots = new Map<string, CID>()
 

@@ -98,10 +98,11 @@ async function storeRoots(
 }
 
 /** A writer that throws DAG_TOO_LARGE instead of storing more than `maxSize`. */
-function limited(writer: BlockWriter, limit: SizeLimit): Pick<BlockWriter, 'put'> {
+function limited(writer: BlockWriter, limit: SizeLimit): Pick<BlockWriter, 'put' | 'lend'> {
   let sizeBytes = 0
 
   return {
+    lend: (sizeBytes) => writer.lend?.(sizeBytes),
     put(block, options) {
       sizeBytes += block.bytes.byteLength
       requireWithin(limit, sizeBytes)

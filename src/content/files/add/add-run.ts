@@ -13,7 +13,7 @@ import { Seen } from '../read/dag.ts'
 import { describeExactly } from '../system/disk.ts'
 import { attributeBytes } from '../unixfs/attributes.ts'
 import type { Profile } from '../unixfs/profiles.ts'
-import { leafBlock, type Part, partOf } from '../unixfs/unixfs.ts'
+import { copiedLeafBlock, leafBlock, type Part, partOf } from '../unixfs/unixfs.ts'
 
 /** The user's file that contains a leaf. */
 export interface Origin {
@@ -120,13 +120,32 @@ export class AddRun {
     path: string,
     { origin, clone, more, memory, cid }: LeafOptions = {},
   ): Promise<Part> {
+    // A leaf that is not raw is no range of the file, so it has neither an origin nor a clone.
+    if (!this.profile.rawLeaves) return await this.putCopiedLeaf(bytes, path, more)
+
     this.signal?.throwIfAborted()
-    const block = cid ? Block.known(cid, bytes, memory) : leafBlock(this.profile, bytes, { more, memory })
+    const block = cid ? Block.known(cid, bytes, memory) : leafBlock(this.profile, bytes, { memory })
     this.#count(block)
 
     const length = bytes.byteLength
     await this.#storeLeaf(block, { offset, length }, { origin, clone })
 
+    this.sizeBytes += length
+    this.reportProgress(path)
+    return partOf(block, length)
+  }
+
+  /** Adds the next leaf as a copy, in a pooled buffer if one is free. The caller may reuse `content` afterwards. */
+  async putCopiedLeaf(content: Uint8Array, path: string, attributeBytes?: Uint8Array): Promise<Part> {
+    this.signal?.throwIfAborted()
+    const block = copiedLeafBlock(this.profile, content, { attributeBytes, lend: (sizeBytes) => this.lend(sizeBytes) })
+    try {
+      await this.put(block)
+    } finally {
+      block.memory?.release()
+    }
+
+    const length = content.byteLength
     this.sizeBytes += length
     this.reportProgress(path)
     return partOf(block, length)

@@ -30,7 +30,7 @@ interface UploadedFile {
 }
 
 function addLeaf({ run, path }: UploadedFile, bytes: Uint8Array, attributes?: Uint8Array): Promise<Part> {
-  return run.putLeaf(bytes, 0, path, { more: attributes })
+  return run.putCopiedLeaf(bytes, path, attributes)
 }
 
 async function addBalanced(file: UploadedFile, attributes: Uint8Array | undefined): Promise<Part> {
@@ -71,12 +71,15 @@ async function addTrickle(file: UploadedFile, depthMax: number, attributes?: Uin
   return partOf(block, sizeBytes, parts)
 }
 
+/** Copies each piece of the content before it asks for the next, so the source may then free or reuse it. */
 class Chunks {
   readonly #source: Source
   readonly #chunkBytes: number
   readonly #options: Abortable
   /** What is left of the last piece from the source; undefined at the end of the content. */
   #unreadBytes: Uint8Array | undefined = new Uint8Array(0)
+  /** Holds one chunk after the other. It grows as needed, so that a small file does not allocate a whole chunk. */
+  #buffer: Uint8Array = new Uint8Array(0)
 
   constructor(content: AsyncIterable<Uint8Array>, chunkBytes: number, options: Abortable) {
     this.#source = new Source(content)
@@ -89,16 +92,26 @@ class Chunks {
     return this.#unreadBytes !== undefined
   }
 
-  /** The next `chunkBytes` bytes, or fewer at the end of the content. */
+  /** The next `chunkBytes` bytes, or fewer at the end of the content. They are valid until the next call. */
   async next(): Promise<Uint8Array> {
-    const pieces: Uint8Array[] = []
-    let missingBytes = this.#chunkBytes
-    while (missingBytes > 0 && (await this.hasMore())) {
-      const piece = this.#unreadBytes!.subarray(0, missingBytes)
+    let filledBytes = 0
+    while (filledBytes < this.#chunkBytes && (await this.hasMore())) {
+      const piece = this.#unreadBytes!.subarray(0, this.#chunkBytes - filledBytes)
       this.#unreadBytes = this.#unreadBytes!.subarray(piece.byteLength)
-      pieces.push(piece)
-      missingBytes -= piece.byteLength
+
+      this.#growTo(filledBytes + piece.byteLength)
+      this.#buffer.set(piece, filledBytes)
+      filledBytes += piece.byteLength
     }
-    return Buffer.concat(pieces)
+    return this.#buffer.subarray(0, filledBytes)
+  }
+
+  #growTo(sizeBytes: number): void {
+    if (sizeBytes <= this.#buffer.byteLength) return
+
+    const wantedBytes = Math.max(sizeBytes, 4 * this.#buffer.byteLength)
+    const larger = Buffer.allocUnsafe(Math.min(wantedBytes, this.#chunkBytes))
+    larger.set(this.#buffer)
+    this.#buffer = larger
   }
 }

@@ -89,7 +89,7 @@ class Upload {
       return writer.put(block, putOptions)
     }
     // An upload only puts blocks, so the other methods of the writer can do nothing.
-    this.#writer = { ...discardingWriter, put }
+    this.#writer = { ...discardingWriter, put, lend: (sizeBytes) => writer.lend?.(sizeBytes) }
     this.#options = options
   }
 

@@ -10,7 +10,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { ByteReader, varintBytes } from '../../../base/frames.ts'
-import { Block, CoreError, inlineBytes } from '../../../core/block.ts'
+import { Block, CoreError, inlineBytes, type LentMemory } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
@@ -71,7 +71,7 @@ export async function* carOf(roots: CID[], blocks: AsyncIterable<Block>): AsyncG
  * HASH_UNSUPPORTED, BLOCK_TOO_LARGE, and what the writer throws. Blocks written before an error are not removed.
  */
 export async function importCar(
-  deps: { writer: Pick<BlockWriter, 'put'> },
+  deps: { writer: Pick<BlockWriter, 'put' | 'lend'> },
   pieces: AsyncIterable<Uint8Array>,
   { signal, onProgress }: Abortable & Reporting = {},
 ): Promise<Imported> {
@@ -82,10 +82,14 @@ export async function importCar(
     const { roots, end } = await readHeaders(input)
     const imported = { roots, blocks: 0, sizeBytes: 0 }
     for (;;) {
-      const block = await nextBlock(input, end)
+      const block = await nextBlock(input, end, deps.writer)
       if (!block) break
 
-      if (!inlineBytes(block.cid)) await deps.writer.put(block, { signal })
+      try {
+        if (!inlineBytes(block.cid)) await deps.writer.put(block, { signal })
+      } finally {
+        block.memory?.release()
+      }
       imported.blocks++
       imported.sizeBytes += block.bytes.byteLength
       onProgress?.({ phase: 'reading', done: input.offset, unit: 'bytes' })
@@ -131,8 +135,8 @@ class CarInput {
     return this.#reader.atEnd(this.#options)
   }
 
-  exact(length: number): Promise<Uint8Array> {
-    return this.#withCarErrors(() => this.#reader.exact(length, this.#options))
+  exact(length: number, into?: Uint8Array): Promise<Uint8Array> {
+    return this.#withCarErrors(() => this.#reader.exact(length, { ...this.#options, into }))
   }
 
   varint(): Promise<number> {
@@ -227,8 +231,12 @@ function decodeHeader(bytes: Uint8Array): { version?: unknown; roots?: unknown }
   }
 }
 
-/** The next block, verified; undefined at the end. */
-async function nextBlock(input: CarInput, dataEnd: number): Promise<Block | undefined> {
+/** The next block, verified; undefined at the end. The caller must release its `memory`. */
+async function nextBlock(
+  input: CarInput,
+  dataEnd: number,
+  pool: Pick<BlockWriter, 'lend'>,
+): Promise<Block | undefined> {
   const start = input.offset
   if (start === dataEnd) return undefined
   if (dataEnd === endOfInput && (await input.atEnd())) return undefined
@@ -242,9 +250,33 @@ async function nextBlock(input: CarInput, dataEnd: number): Promise<Block | unde
       `the CAR has a block of ${length} bytes at byte ${start}; the limit is ${limits.blockBytesMax}`,
     )
 
-  const [cid, bytes] = splitSection(await input.exact(length), start)
+  // A small section is read at once. Of a large one, first read only enough to find the CID.
+  const isLarge = length > limits.inlineBytesMax
+  const head = await input.exact(isLarge ? cidBytesMax : length)
+  const [cid, firstBytes] = splitSection(head, start)
+  if (!isLarge) return verified(cid, firstBytes, { start })
+
+  const sizeBytes = firstBytes.byteLength + length - head.byteLength
+  const memory = pool.lend?.(sizeBytes)
+  const bytes = memory?.bytes ?? Buffer.allocUnsafeSlow(sizeBytes)
   try {
-    return Block.verify(cid, bytes)
+    bytes.set(firstBytes)
+    await input.exact(length - head.byteLength, bytes.subarray(firstBytes.byteLength))
+    return verified(cid, bytes, { start, memory })
+  } catch (error) {
+    memory?.release()
+    throw error
+  }
+}
+
+/** `start` is the offset of the block's section, for the error message. */
+function verified(
+  cid: CID,
+  bytes: Uint8Array,
+  { start, memory }: { start: number; memory?: LentMemory | undefined },
+): Block {
+  try {
+    return Block.verify(cid, bytes, memory)
   } catch (error) {
     if (!(error instanceof CoreError)) throw error
     throw new FilesError(error.code as 'MISMATCH', `the CAR is damaged at byte ${start}: ${error.message}`, {

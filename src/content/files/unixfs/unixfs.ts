@@ -6,7 +6,7 @@ import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { identity } from 'multiformats/hashes/identity'
-import { varintField } from '../../../base/protobuf.ts'
+import { bytesField, varintField } from '../../../base/protobuf.ts'
 import { Block, CoreError, codecs, digestOf, type LentMemory, sha256Code } from '../../../core/block.ts'
 import { FilesError } from '../errors.ts'
 import type { Attributes } from '../system/disk.ts'
@@ -37,7 +37,12 @@ export type UnixfsNode =
 const noBytes = new Uint8Array(0)
 /** Field 1, `Type`, with the value `File`. */
 const fileType = Uint8Array.of(0x08, 2)
-/** The numbers of the protobuf fields `filesize` and `blocksizes`. */
+/** The same with the value `Raw`, which the leaves of the trickle layout have. */
+const rawType = Uint8Array.of(0x08, 0)
+/** The number of the field `Data` in dag-pb. */
+const nodeDataField = 1
+/** The numbers of the UnixFS fields `Data`, `filesize` and `blocksizes`. */
+const contentField = 2
 const fileSizeField = 3
 const blockSizeField = 4
 /** The byte that precedes the value of a varint field. */
@@ -148,9 +153,41 @@ export function leafBlock(
   { more: attributeBytes, memory }: { more?: Uint8Array | undefined; memory?: LentMemory | undefined } = {},
 ): Block {
   if (profile.rawLeaves) return blockOf(profile, codecs.raw, bytes, memory)
+  return copiedLeafBlock(profile, bytes, { attributeBytes })
+}
 
-  const type = profile.isTrickle ? 'raw' : 'file'
-  return nodeBlock(profile, new UnixFS({ type, data: bytes }), [], attributeBytes)
+interface CopiedLeafOptions {
+  attributeBytes?: Uint8Array | undefined
+  /** Provides the block's `memory`, which the caller must release. */
+  lend?: (sizeBytes: number) => LentMemory | undefined
+}
+
+/** A leaf with a copy of `content`. It is encoded here, because ipfs-unixfs and @ipld/dag-pb would each copy it too. */
+export function copiedLeafBlock(
+  profile: Profile,
+  content: Uint8Array,
+  { attributeBytes = noBytes, lend }: CopiedLeafOptions,
+): Block {
+  const pieces = profile.rawLeaves ? [content] : leafNodePieces(profile, content, attributeBytes)
+  const sizeBytes = pieces.reduce((sum, piece) => sum + piece.byteLength, 0)
+  const memory = lend?.(sizeBytes)
+  const bytes = memory?.bytes ?? Buffer.allocUnsafe(sizeBytes)
+
+  let offset = 0
+  for (const piece of pieces) {
+    bytes.set(piece, offset)
+    offset += piece.byteLength
+  }
+  return blockOf(profile, profile.rawLeaves ? codecs.raw : codecs.dagPb, bytes, memory)
+}
+
+function leafNodePieces(profile: Profile, content: Uint8Array, attributeBytes: Uint8Array): Uint8Array[] {
+  const contentBytes = content.byteLength
+  const type = profile.isTrickle ? rawType : fileType
+  // As in Kubo, an empty leaf has no field for its content.
+  const data = contentBytes === 0 ? [] : bytesField(contentField, content)
+
+  return bytesField(nodeDataField, type, ...data, ...varintField(fileSizeField, contentBytes), attributeBytes)
 }
 
 /**

@@ -5,7 +5,7 @@ import { limits } from '../../../core/limits.ts'
 import { rpcLimits } from '../../../peer/kubo/limits.ts'
 import type { Uploaded } from '../../../peer/kubo/writes.ts'
 import { invalid, readAll } from '../foreign-call.ts'
-import type { Part } from './multipart.ts'
+import { freedAfterUse, type Part } from './multipart.ts'
 
 type Attributes = Uploaded['attributes']
 
@@ -19,7 +19,7 @@ export interface AttributeRules {
 export async function entryOf({ type, name, filename, content }: Part, rules: AttributeRules): Promise<Uploaded> {
   const common = { path: segmentsOfFileName(filename), attributes: attributesIn(name, rules) }
   if (type === 'application/x-directory' || type === 'multipart/form-data') return { ...common, type: 'directory' }
-  if (type !== 'application/symlink') return { ...common, type: 'file', content }
+  if (type !== 'application/symlink') return { ...common, type: 'file', content: freedAfterUse(content) }
   return { ...common, type: 'symlink', target: await readAll(content, rpcLimits.pathBytesMax, 'the target of a link') }
 }
 

@@ -3,6 +3,7 @@
 
 import type { Readable } from 'node:stream'
 import { Dicer } from '@fastify/busboy'
+import { free } from '../../../base/bytes.ts'
 import { invalid } from '../foreign-call.ts'
 import { boundaryOf, describePart, type Headers } from './multipart-headers.ts'
 
@@ -39,6 +40,17 @@ export async function* partsOf(contentType: string | undefined, body: AsyncItera
     }
   } finally {
     void events.return(undefined)
+  }
+}
+
+/**
+ * A part's content for a reader that copies each piece before it asks for the next, at which point the piece is freed.
+ * Leaving that to JavaScript's garbage collector would take a fifth of the CPU time of a large upload.
+ */
+export async function* freedAfterUse(content: Part['content']): AsyncGenerator<Uint8Array> {
+  for await (const piece of content) {
+    yield piece
+    free(piece)
   }
 }
 

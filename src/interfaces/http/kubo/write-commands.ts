@@ -19,7 +19,7 @@ import { type Call, type Command, several } from './command.ts'
 import { type AttributeRules, entryOf, permissionsOf } from './entries.ts'
 import { codecIn, codecsByName, digestBytesOf, hashIn } from './formats.ts'
 import { insteadOfFiles } from './left-out.ts'
-import { type Part, partsOf } from './multipart.ts'
+import { freedAfterUse, type Part, partsOf } from './multipart.ts'
 import type { Options } from './options.ts'
 
 /** Values of the older `format` option that are missing from `codecsByName` or mean another codec there. */
@@ -115,7 +115,7 @@ async function* importDag(call: Call): AsyncGenerator<object> {
   const pinsRoots = options.flag('pin-roots') ?? true
   const showsStats = options.flag('stats')
 
-  const cars = mapParts(call, async ({ content }) => content)
+  const cars = mapParts(call, async ({ content }) => freedAfterUse(content))
   const { roots, blocks, sizeBytes } = await importCars(call, cars, pinsRoots)
 
   for (const { cid, error } of roots) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: error } }
