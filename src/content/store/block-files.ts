@@ -20,11 +20,10 @@ import { platform } from '../../base/platform.ts'
 import { isOpenInProgram } from '../../base/program-locks.ts'
 import type { Random } from '../../base/random.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
-import { limits } from '../../core/limits.ts'
 import type { Clone } from '../../core/ports.ts'
 import { fileName, parseFileName, shardOf } from './block-file-names.ts'
 import { BlockMemory } from './block-memory.ts'
-import { BlockReads, openForReading } from './block-reads.ts'
+import { BlockReads, readBytes } from './block-reads.ts'
 import { DurableFiles } from './durable-files.ts'
 import { StoreError, writeError } from './errors.ts'
 import { homeTag, isPack, newFileId } from './file-ids.ts'
@@ -256,13 +255,7 @@ export class DiskFiles implements BlockFiles {
 
   async #read(name: FileName, place: Place | undefined): Promise<Uint8Array | undefined> {
     try {
-      await using file = await openForReading(this.#path(name))
-      const { size } = await file.stat()
-      // A file larger than any block is corrupt, and a truncated read is enough to fail the hash check.
-      const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? Math.min(size, limits.blockBytesMax + 1))
-
-      const { bytesRead } = await file.read(bytes, 0, bytes.byteLength, place?.offset ?? 0)
-      return bytes.subarray(0, bytesRead)
+      return await readBytes(this.#path(name), place)
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
       this.#homeWatch.requireBlocks()

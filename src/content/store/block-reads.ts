@@ -1,10 +1,15 @@
 // Reads block files into pooled buffers. The first reads of a large block bypass the page cache: filling the cache costs
 // seven times the CPU of a direct read, and most blocks of a transfer are not read again soon. Further reads go through
 // the cache, so popular content is served from memory.
+import fs from 'node:fs'
 import { constants, type FileHandle, open } from 'node:fs/promises'
+import { fromCallback } from '../../base/callback.ts'
 import { Lru } from '../../base/lru.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
+import { limits } from '../../core/limits.ts'
+import type { Place } from './block-files.ts'
+import { withDescriptor } from './descriptors.ts'
 import { paddedToPage, refusesDirectIo } from './durable-files.ts'
 import { storeLimits } from './limits.ts'
 
@@ -17,8 +22,25 @@ interface ReadOptions {
 }
 
 /** Retries while the process has too many open files, or another program has locked this one on Windows. */
-export function openForReading(path: string, flags = 0): Promise<FileHandle> {
+function openForReading(path: string, flags = 0): Promise<FileHandle> {
   return retryOnWindowsLock(() => whenFree(() => open(path, constants.O_RDONLY | flags)))
+}
+
+/** Reads a whole file, or as much of `place` as it has, into a new buffer. */
+export function readBytes(path: string, place: Place | undefined): Promise<Uint8Array> {
+  const readFrom = async (file: number): Promise<Uint8Array> => {
+    const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? (await bytesToRead(file)))
+    const offset = place?.offset ?? 0
+    const bytesRead = await fromCallback<number>((done) => fs.read(file, bytes, 0, bytes.byteLength, offset, done))
+    return bytes.subarray(0, bytesRead)
+  }
+  return retryOnWindowsLock(() => withDescriptor(path, constants.O_RDONLY, readFrom))
+}
+
+/** A file larger than any block is corrupt, and a truncated read is enough to fail the hash check. */
+async function bytesToRead(file: number): Promise<number> {
+  const { size } = await fromCallback<fs.Stats>((done) => fs.fstat(file, done))
+  return Math.min(size, limits.blockBytesMax + 1)
 }
 
 /** The reads of one disk. */

@@ -10,14 +10,16 @@
 //   - On macOS a sync flushes the whole drive. Files are therefore written through with O_SYNC, which reports such
 //     errors too, and are synced later.
 
-import { constants, type FileHandle, open, rm } from 'node:fs/promises'
+import fs, { constants } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { fromCallback } from '../../base/callback.ts'
 import { type DiskCalls, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import { keepFirstError } from '../../base/failures.ts'
-import { whenFree } from '../../base/open-files.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { platform } from '../../base/platform.ts'
 import type { BlockMemory } from './block-memory.ts'
+import { withDescriptor } from './descriptors.ts'
 import { storeLimits } from './limits.ts'
 
 /** The alignment of offsets, lengths and buffers for direct I/O. It is a multiple of every common sector size. */
@@ -82,11 +84,8 @@ export class DurableFiles {
     const mayHaveUnsynced = this.#triesDirectIo || this.#hasWrittenDirectly || this.#writesThrough
     if (!mayHaveUnsynced) return
 
-    const syncFile = async (path: string): Promise<void> => {
-      const mode = platform.syncNeedsWriteAccess ? 'r+' : 'r'
-      await using file = await whenFree(() => open(path, mode))
-      await file.datasync()
-    }
+    const flags = platform.syncNeedsWriteAccess ? constants.O_RDWR : constants.O_RDONLY
+    const syncFile = (path: string): Promise<void> => withDescriptor(path, flags, datasync)
     await eachOf(paths, storeLimits.fileWritesMax, (path) => calls(() => syncFile(path)))
   }
 
@@ -94,12 +93,9 @@ export class DurableFiles {
     const flags = this.#writesThrough ? constants.O_SYNC : 0
     return create(path, flags, async (file) => {
       let offset = 0
-      while (offset < bytes.byteLength) {
-        const { bytesWritten } = await file.write(bytes, offset)
-        offset += bytesWritten
-      }
+      while (offset < bytes.byteLength) offset += await writeAt(file, bytes.subarray(offset), offset)
 
-      if (!this.#writesThrough) await file.datasync()
+      if (!this.#writesThrough) await datasync(file)
     })
   }
 
@@ -115,7 +111,7 @@ export class DurableFiles {
         if (slot) await writeViaSlot(file, bytes, slot)
         else await writePadded(file, bytes, 0)
 
-        if (bytes.byteLength % pageBytes !== 0) await file.truncate(bytes.byteLength)
+        if (bytes.byteLength % pageBytes !== 0) await fromCallback((done) => fs.ftruncate(file, bytes.byteLength, done))
       })
       return true
     } catch (error) {
@@ -129,7 +125,7 @@ export class DurableFiles {
 }
 
 /** Writes unaligned bytes by copying them into an aligned slot, one part at a time. */
-async function writeViaSlot(file: FileHandle, bytes: Uint8Array, slot: Uint8Array): Promise<void> {
+async function writeViaSlot(file: number, bytes: Uint8Array, slot: Uint8Array): Promise<void> {
   for (let at = 0; at < bytes.byteLength; at += slot.byteLength) {
     const part = bytes.subarray(at, at + slot.byteLength)
     slot.set(part)
@@ -137,22 +133,31 @@ async function writeViaSlot(file: FileHandle, bytes: Uint8Array, slot: Uint8Arra
   }
 }
 
-async function writePadded(file: FileHandle, bytes: Uint8Array, at: number): Promise<void> {
+async function writePadded(file: number, bytes: Uint8Array, at: number): Promise<void> {
   const padded = paddedToPage(bytes)
-  const { bytesWritten } = await file.write(padded, 0, padded.byteLength, at)
+  const bytesWritten = await writeAt(file, padded, at)
 
   // A full disk causes a short write. Writing the remainder raises the actual error.
-  if (bytesWritten < padded.byteLength)
-    await file.write(padded, bytesWritten, padded.byteLength - bytesWritten, at + bytesWritten)
+  if (bytesWritten < padded.byteLength) await writeAt(file, padded.subarray(bytesWritten), at + bytesWritten)
 }
 
-async function create(path: string, flags: number, fill: (file: FileHandle) => Promise<void>): Promise<void> {
+/** Returns the number of bytes written. */
+function writeAt(file: number, bytes: Uint8Array, at: number): Promise<number> {
+  return fromCallback((done) => fs.write(file, bytes, 0, bytes.byteLength, at, done))
+}
+
+function datasync(file: number): Promise<void> {
+  return fromCallback((done) => fs.fdatasync(file, done))
+}
+
+async function create(path: string, flags: number, fill: (file: number) => Promise<void>): Promise<void> {
   const openFlags = flags | constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY
   let isCreated = false
   try {
-    await using file = await whenFree(() => open(path, openFlags, 0o600))
-    isCreated = true
-    await fill(file)
+    await withDescriptor(path, openFlags, (file) => {
+      isCreated = true
+      return fill(file)
+    })
   } catch (error) {
     // Some file systems make the file before they refuse to open it for direct writes.
     if (isCreated || codeOf(error) === 'EINVAL') await rm(path, { force: true }).catch(keepFirstError)

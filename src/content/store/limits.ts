@@ -68,6 +68,8 @@ export const storeLimits = {
   shrinkSpareBytes: 4 * MiB,
   /** Bytes that one writer may have in flight: twice what is written concurrently, so that the disk never idles. */
   writeBytesMax: 16 * MiB,
+  /** Block files that one writer may have in flight: twice `fileWritesMax`. More would exhaust the pooled buffers. */
+  writeFilesMax: 16,
   /** Blocks that one writer may have in flight. This bounds the cost of many tiny blocks. */
   writeBlocksMax: 8_192,
   /** The block size assumed for a clone whose catalog entries were lost: the chunk size of the default profile. */

@@ -1,8 +1,9 @@
 // Makes the names in a directory durable, on systems and disks that have a way to do so.
-import { open } from 'node:fs/promises'
+import fs, { constants } from 'node:fs'
+import { fromCallback } from '../../base/callback.ts'
 import { codeOf } from '../../base/errors.ts'
-import { whenFree } from '../../base/open-files.ts'
 import { platform } from '../../base/platform.ts'
+import { withDescriptor } from './descriptors.ts'
 
 const unsupported = ['EINVAL', 'ENOTSUP', 'ENOSYS', 'EISDIR', 'EBADF']
 /**
@@ -15,8 +16,8 @@ const noWriteAccess = ['EPERM', 'EACCES', 'EBUSY']
 export async function syncDirectory(path: string): Promise<void> {
   const { syncNeedsWriteAccess } = platform
   try {
-    await using directory = await whenFree(() => open(path, syncNeedsWriteAccess ? 'r+' : 'r'))
-    await directory.sync()
+    const flags = syncNeedsWriteAccess ? constants.O_RDWR : constants.O_RDONLY
+    await withDescriptor(path, flags, (directory) => fromCallback((done) => fs.fsync(directory, done)))
   } catch (error) {
     const code = codeOf(error) ?? ''
     const cannotSyncHere = unsupported.includes(code) || (syncNeedsWriteAccess && noWriteAccess.includes(code))

@@ -298,6 +298,8 @@ export class StoreWriter implements BlockWriter {
   }
 
   #isFull(): boolean {
+    if (this.#writing.size >= storeLimits.writeFilesMax) return true
+
     const { memoryBytes, items } = this.#backlog
     return memoryBytes >= storeLimits.writeBytesMax || items >= storeLimits.writeBlocksMax
   }
