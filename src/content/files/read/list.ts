@@ -58,12 +58,33 @@ export async function* listDirectory(
 
       const entry = { name: item.path, cid: item.cid, ...contentOf(unixfsOf(block)) }
       if (entry.type !== 'directory' || !recursive) return { gives: [entry] }
-      return { gives: [entry], below: itemsIn(block, { ...item, depth: item.depth + 1, shardDepth: 0 }) }
+      return { gives: [entry], below: itemsInSubdirectory(block, item) }
     },
   }
 
   const root = await reader.get(cid, { signal })
   yield* walk<Item, Entry>(reader, itemsIn(root, rootItem), rules, { signal })
+}
+
+/** An entry with its root block, and that block decoded. */
+export interface ReadEntry extends Pick<Entry, 'name'> {
+  block: Block
+  node: UnixfsNode
+}
+
+/** Like a recursive `listDirectory`, for a caller that needs the root block of every entry. It reads them ahead. */
+export function readEntries(reader: BlockReader, root: Block, options: Abortable): AsyncGenerator<ReadEntry, void> {
+  const rules = {
+    cidOf: (item: Item) => item.cid,
+    expand: (item: Item, block: Block | undefined): Expanded<Item, ReadEntry> => {
+      if (item.kind === 'shard') return { below: itemsIn(block!, item) }
+
+      const entry = { name: item.path, block: block!, node: unixfsOf(block!) }
+      if (contentOf(entry.node).type !== 'directory') return { gives: [entry] }
+      return { gives: [entry], below: itemsInSubdirectory(entry.block, item) }
+    },
+  }
+  return walk<Item, ReadEntry>(reader, itemsIn(root, rootItem), rules, options)
 }
 
 /** The links of one directory, without reading their targets. Throws as `listDirectory` does. */
@@ -127,6 +148,10 @@ function itemsIn(block: Block, parent: Position): Item[] {
     const entryName = link.name.slice(digits)
     return entryName === '' ? shardItem(parent, link) : entryItem(parent, link, entryName)
   })
+}
+
+function itemsInSubdirectory(block: Block, { path, depth }: Item): Item[] {
+  return itemsIn(block, { path, depth: depth + 1, shardDepth: 0 })
 }
 
 function entryItem(parent: Position, { cid, tsize }: Link, name: string): Item {

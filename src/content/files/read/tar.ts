@@ -2,7 +2,6 @@
 // directory is an error, and a file's size comes from its own root block, not from the directory's link.
 
 import type { TarHeader } from 'modern-tar'
-import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { handledElsewhere } from '../../../base/failures.ts'
 import { nameOfBytes } from '../../../base/name-bytes.ts'
@@ -10,16 +9,12 @@ import type { Block } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { attributesOf, unixfsOf } from '../unixfs/unixfs.ts'
 import { ArchiveOutput, insideOf, requireUtf8 } from './archive.ts'
-import { listDirectory } from './list.ts'
+import { type ReadEntry, readEntries } from './list.ts'
 import { fileOf, readFile } from './read.ts'
 import type { Resolved } from './resolve.ts'
 
 /** The latest modification time that fits: a TAR header has eleven octal digits for the seconds. */
 const mtimeMsMax = (8 ** 11 - 1) * 1_000
-
-interface TarEntry extends TarHeader {
-  content?: AsyncIterable<Uint8Array>
-}
 
 export interface TarOptions extends Abortable {
   /**
@@ -34,7 +29,7 @@ export async function* tarOf(
   reader: BlockReader,
   root: Resolved,
   name: string,
-  options: TarOptions = {},
+  { defaultMtimeMs, ...options }: TarOptions = {},
 ): AsyncGenerator<Uint8Array> {
   const { createTarPacker } = await import('modern-tar')
   const { readable, controller } = createTarPacker()
@@ -43,17 +38,17 @@ export async function* tarOf(
   // A packing error can be ignored here, because the packer call that causes it also throws it.
   collected.catch(handledElsewhere)
 
-  for await (const { content, ...header } of entriesOf(reader, root, name, options)) {
-    const fullHeader = { mtime: new Date(0), ...header, pax: paxOf(header) }
-    const body = controller.add(fullHeader).getWriter()
-    for await (const chunk of content ?? []) {
+  // Output is sent in batches. That also lets a bad name near the start fail before an HTTP response begins.
+  for await (const entry of entriesOf(reader, root, options)) {
+    const header = headerOf(entry, name, defaultMtimeMs)
+    const body = controller.add({ ...header, pax: paxOf(header) }).getWriter()
+    for await (const chunk of chunksOf(reader, entry, options)) {
       await body.write(chunk)
-      yield* output.takeAll()
+      for (const batch of output.takeBatches()) yield batch
     }
     await body.close()
 
-    // Hold back headers until content follows, so that a bad name near the start fails before an HTTP response begins.
-    yield* output.takeBatches()
+    for (const batch of output.takeBatches()) yield batch
   }
 
   controller.finalize()
@@ -67,55 +62,42 @@ async function collect(chunks: AsyncIterable<Uint8Array>, output: ArchiveOutput)
 
 async function* entriesOf(
   reader: BlockReader,
-  { cid, type }: Resolved,
+  { block, type }: Resolved,
+  options: Abortable,
+): AsyncGenerator<ReadEntry> {
+  yield { name: '', block, node: unixfsOf(block) }
+  if (type === 'directory') yield* readEntries(reader, block, options)
+}
+
+/** `defaultMtimeMs` is defined for Kubo's format (see `TarOptions`). Throws NOT_FILE for a node that is not UnixFS. */
+function headerOf(
+  { name: path, block, node }: ReadEntry,
   topName: string,
-  { defaultMtimeMs, ...options }: TarOptions,
-): AsyncGenerator<TarEntry> {
-  const source = { reader, defaultMtimeMs, options }
-  if (type === 'directory') yield await directoryEntry(source, cid, topName)
+  defaultMtimeMs: number | undefined,
+): TarHeader {
+  const name = [topName, ...insideOf(path)].join('/')
+  const isKuboFormat = defaultMtimeMs !== undefined
+  const attributes = isKuboFormat ? headerAttributesOf(block, defaultMtimeMs) : { mtime: new Date(0) }
 
-  const entries =
-    type === 'directory' ? listDirectory(reader, cid, { recursive: true, ...options }) : [{ name: '', cid, type }]
-  for await (const entry of entries) {
-    const name = [topName, ...insideOf(entry.name)].join('/')
-    if (entry.type === 'directory') yield await directoryEntry(source, entry.cid, name)
-    else yield await fileOrLinkEntry(source, entry.cid, name)
-  }
-}
+  if (node.type === 'directory' || node.type === 'shard')
+    return { name: isKuboFormat ? name : `${name}/`, type: 'directory', size: 0, ...attributes }
 
-interface EntrySource {
-  reader: BlockReader
-  /** Defined for Kubo's format (see `TarOptions`). */
-  defaultMtimeMs: number | undefined
-  options: Abortable
-}
-
-async function directoryEntry(
-  { reader, defaultMtimeMs, options }: EntrySource,
-  cid: CID,
-  name: string,
-): Promise<TarEntry> {
-  if (defaultMtimeMs === undefined) return { name: `${name}/`, type: 'directory', size: 0 }
-
-  const block = await reader.get(cid, options)
-  return { name, type: 'directory', size: 0, ...headerAttributesOf(block, defaultMtimeMs) }
-}
-
-async function fileOrLinkEntry(
-  { reader, defaultMtimeMs, options }: EntrySource,
-  cid: CID,
-  name: string,
-): Promise<TarEntry> {
-  const block = await reader.get(cid, options)
-  const node = unixfsOf(block)
-  const attributes = defaultMtimeMs === undefined ? {} : headerAttributesOf(block, defaultMtimeMs)
   if (node.type === 'symlink') {
     const linkname = requireUtf8(nameOfBytes(Buffer.from(node.target)))
-    return { name, ...attributes, type: 'symlink', size: 0, linkname }
+    return { name, type: 'symlink', size: 0, linkname, ...attributes }
   }
 
-  const { sizeBytes } = fileOf(block)
-  return { name, ...attributes, type: 'file', size: sizeBytes, content: readFile(reader, cid, options) }
+  const { sizeBytes } = node.type === 'file' ? node : fileOf(block)
+  return { name, type: 'file', size: sizeBytes, ...attributes }
+}
+
+function chunksOf(
+  reader: BlockReader,
+  { block, node }: ReadEntry,
+  options: Abortable,
+): AsyncIterable<Uint8Array> | Uint8Array[] {
+  if (node.type !== 'file' || node.sizeBytes === 0) return []
+  return node.links.length === 0 ? [node.data] : readFile(reader, block.cid, options)
 }
 
 function headerAttributesOf(block: Block, defaultMtimeMs: number): Partial<TarHeader> {
