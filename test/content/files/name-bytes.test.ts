@@ -57,7 +57,7 @@ test('a listing leads to the right file, and a replacement character only to a s
 })
 
 test('archives are refused', async () => {
-  const root = { cid: both, type: 'directory' }
+  const root = await resolvePath(blocks, { root: both, path: [] })
   await assert.rejects(buffer(tarOf(blocks, root, 'top')), { code: 'NAME_INVALID' })
   await assert.rejects(buffer(zipOf(blocks, root, { name: 'top', atMs: 0 })), { code: 'NAME_INVALID' })
 })

@@ -31,7 +31,7 @@ const root = await folder(
   entry(longName, await leaf('hello')),
 )
 const writers = {
-  tar: (reader, { cid }) => tarOf(reader, { cid, type: 'directory' }, 'top'),
+  tar: (reader, block) => tarOf(reader, { cid: block.cid, block, type: 'directory' }, 'top'),
   zip: (reader, { cid }, room) => zipOf(reader, { cid }, { name: 'top', atMs: 0, room }),
 }
 const [tar, zip] = [join(directory, 'a.tar'), join(directory, 'a.zip')]

@@ -38,6 +38,11 @@ test('only calls that return file data read it, and only once', async (t) => {
   assert.ok((await peer.stat(cid)).local)
   assert.equal(chunkReads, 0, 'stat')
 
-  await (await api.post(`dag/export?arg=${cid}`)).bytes()
+  const car = await (await api.post(`dag/export?arg=${cid}`)).bytes()
   assert.equal(chunkReads, chunkCount, 'dag/export')
+
+  await using otherCluster = await clusterOf([{}])
+  await using otherApi = await serve(otherCluster[0])
+  const [{ Root }] = await otherApi.rpc('dag/import', [['car', car]])
+  assert.deepEqual([Root.PinErrorMsg, chunkReads], ['', chunkCount], 'dag/import')
 })
