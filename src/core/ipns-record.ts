@@ -108,6 +108,11 @@ export async function verifyIpnsRecord(
     bytes,
     ...publishedIn(data),
   }
+  return requireUnexpired(record, nowMs)
+}
+
+/** Throws IPNS_EXPIRED. */
+export function requireUnexpired(record: IpnsRecord, nowMs: number): IpnsRecord {
   if (record.validUntilNs <= BigInt(Math.floor(nowMs)) * nsPerMs)
     throw new CoreError('IPNS_EXPIRED', `the record was valid until ${validUntil(record)}`)
 

@@ -12,11 +12,13 @@ import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { Turns } from '../../base/turns.ts'
+import { sha256Text } from '../../core/block.ts'
 import { formatIpnsName, ipnsKeyOf } from '../../core/ipns-name.ts'
 import {
   compareIpnsRecords,
   type IpnsRecord,
   makeIpnsRecord,
+  requireUnexpired,
   validUntil,
   verifyIpnsRecord,
 } from '../../core/ipns-record.ts'
@@ -63,9 +65,12 @@ export class Ipns {
   ownRecordOf: (name: PeerId, options: Abortable) => Promise<IpnsRecord | undefined> = async () => undefined
   readonly #deps: IpnsDeps
   readonly #newestRecords = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
+  /** Records with a valid signature, by `recordKey`. Most servers return the same record, in lookup after lookup. */
+  readonly #authenticRecords = new Lru<string, IpnsRecord>(routingLimits.ipnsVerifiedRemembered)
   #own: OwnPublication | undefined
   /** The record of a new value until its first put. It needs no renewal, since `publish` has just asked the DHT. */
   #unsentRecord: IpnsRecord | undefined
+  #lastSigned: { own: OwnPublication; record: IpnsRecord; atMs: number } | undefined
   /** Short IDs (`tagOf`) of the servers that were nearest to the name when `follow` last republished the record. */
   #holderTags: number[] = []
   /** `#own` is changed in turns, so that its sequence number never decreases. A turn must not wait for a put. */
@@ -118,8 +123,7 @@ export class Ipns {
    * instead. Throws IPNS_INVALID, IPNS_EXPIRED.
    */
   async republish(name: PeerId, bytes: Uint8Array, { signal }: Abortable = {}): Promise<void> {
-    const { dht, signer, clock } = this.#deps
-    const givenRecord = await verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
+    const givenRecord = await this.#verify(bytes, name)
 
     // If no other record is found, the given one is the newest.
     const dhtRecord = await this.#findNewest(name, { signal }).catch(() => undefined)
@@ -128,7 +132,7 @@ export class Ipns {
     const newest = dhtRecord && compareIpnsRecords(dhtRecord, givenRecord) < 0 ? dhtRecord : givenRecord
 
     this.#newestRecords.set(name, newest)
-    await dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
+    await this.#deps.dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
   }
 
   /**
@@ -185,10 +189,10 @@ export class Ipns {
     this.#unsentRecord = undefined
     if (unsent) return unsent
 
-    const { dht, signer, clock } = this.#deps
+    const { dht, signer } = this.#deps
     // An invalid or expired record has no say in what is published.
     const verify = (bytes: Uint8Array): Promise<IpnsRecord | undefined> =>
-      verifyIpnsRecord(bytes, signer.self, { signer, nowMs: clock.nowMs() }).catch(() => undefined)
+      this.#verify(bytes, signer.self).catch(() => undefined)
     const values = await dht.getValues(ipnsKeyOf(signer.self), options)
     const verified = await Promise.all(values.map(verify))
 
@@ -210,12 +214,36 @@ export class Ipns {
     this.#own = own
   }
 
-  #sign(own: OwnPublication): Promise<IpnsRecord> {
+  async #sign(own: OwnPublication): Promise<IpnsRecord> {
     const { value, sequence, lifetimeMs, publishedAtMs } = own
     const { signer, clock } = this.#deps
     const ttlMs = Math.floor(Math.min(own.ttlMs ?? times.ipnsTtlMs, lifetimeMs))
-    const validUntilMs = Math.floor(clock.nowMs() + lifetimeMs)
-    return makeIpnsRecord({ value, sequence, validUntilMs, ttlMs, publishedAtMs }, signer)
+    const atMs = clock.nowMs()
+    const validUntilMs = Math.floor(atMs + lifetimeMs)
+
+    const record = await makeIpnsRecord({ value, sequence, validUntilMs, ttlMs, publishedAtMs }, signer)
+    this.#lastSigned = { own, record, atMs }
+    this.#authenticRecords.set(recordKey(record.bytes, signer.self), record)
+    return record
+  }
+
+  /** The record of this peer's value for a lookup. It is signed again unless that has just been done. */
+  async #recentRecordOf(own: OwnPublication): Promise<IpnsRecord> {
+    const last = this.#lastSigned
+    const isRecent = last?.own === own && Math.abs(this.#deps.clock.nowMs() - last.atMs) < routingTimes.ipnsSignedMs
+    return isRecent ? last.record : await this.#sign(own)
+  }
+
+  /** Throws IPNS_INVALID and IPNS_EXPIRED. */
+  async #verify(bytes: Uint8Array, name: PeerId): Promise<IpnsRecord> {
+    const { signer, clock } = this.#deps
+    const key = recordKey(bytes, name)
+    const known = this.#authenticRecords.get(key)
+    if (known) return requireUnexpired(known, clock.nowMs())
+
+    const record = await verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
+    this.#authenticRecords.set(key, record)
+    return record
   }
 
   /**
@@ -223,7 +251,7 @@ export class Ipns {
    * none. Throws IPNS_EXPIRED if there are only expired ones.
    */
   async #findNewest(peer: PeerId, options: Abortable): Promise<IpnsRecord | undefined> {
-    const { dht, signer, clock, log } = this.#deps
+    const { dht, signer, log } = this.#deps
     const [values, ofOwnKey] = await Promise.all([
       dht.getValues(ipnsKeyOf(peer), options),
       this.ownRecordOf(peer, options).catch((error: unknown) => {
@@ -234,7 +262,7 @@ export class Ipns {
     const cachedBefore = this.#newestRecords.get(peer)
     if (cachedBefore) values.push(cachedBefore.bytes)
     if (this.#own && peer === signer.self) {
-      const ownRecord = await this.#sign(this.#own)
+      const ownRecord = await this.#recentRecordOf(this.#own)
       values.push(ownRecord.bytes)
     }
 
@@ -242,7 +270,7 @@ export class Ipns {
     let expiryError: unknown
     for (const bytes of values) {
       try {
-        validRecords.push(await verifyIpnsRecord(bytes, peer, { signer, nowMs: clock.nowMs() }))
+        validRecords.push(await this.#verify(bytes, peer))
       } catch (error) {
         if (codeOf(error) === 'IPNS_EXPIRED') expiryError = error
         else log.debug(`ignored an invalid IPNS record of ${peer}: ${sentenceOf(error)}`)
@@ -258,6 +286,11 @@ export class Ipns {
     else if (expiryError) throw expiryError
     return newest
   }
+}
+
+/** The key includes the name, because a signature is valid for only one name. */
+function recordKey(bytes: Uint8Array, name: PeerId): string {
+  return `${name} ${sha256Text(bytes)}`
 }
 
 /** Throws LIFETIME_INVALID. */

@@ -27,6 +27,8 @@ export const routingLimits = {
   exploreBitsMax: 16,
   /** Publishers whose newest record is remembered, so that a lookup does not return an older record. */
   ipnsRemembered: 1_024,
+  /** IPNS records whose signature is not checked again. Each has at most 10 KiB. */
+  ipnsVerifiedRemembered: 256,
   /** Concurrent DHT queries of an announcer of IPNS names. */
   ipnsPutsMax: 8,
   /** A hub's response: enough for 100 peers with `limits.addressesPerPeerMax` addresses each. */
@@ -78,6 +80,8 @@ export const routingTimes = {
   ipnsEveryMs: 4 * 3_600_000,
   /** The shortest time between two steps of an announcer of IPNS names, which turns a burst of events into few puts. */
   ipnsRestMs: 1_000,
+  /** Lookups of this peer's own name share a signed record for this long, which is a small part of any lifetime. */
+  ipnsSignedMs: 1_000,
   /** How long an IPNS record is valid unless its publisher says otherwise: as long as servers of the DHT keep it. */
   ipnsLifetimeMs: 48 * 3_600_000,
   /** The minimum lifetime of an IPNS record. It allows for clock skew. */

@@ -211,3 +211,30 @@ test('an outdated home directory adopts a later value that has a lower sequence'
   await run(clock, open(), 1_000)
   assert.equal((await reader().resolve(signer.self)).value, two)
 })
+
+test('lookups check a signature once, and a record that is known for one name is still refused for another', async (t) => {
+  const { signer, open, publisher } = setUp()
+  const { record } = await publisher.publish(one)
+  const readerKey = new Ed25519Signer(newIdentity())
+  const reader = open(readerKey, new MemoryTable())
+  const checks = t.mock.method(readerKey, 'verify')
+
+  for (let at = 0; at < 3; at++) assert.deepEqual(await reader.resolve(signer.self), record)
+  assert.equal(checks.mock.callCount(), 1)
+  await assert.rejects(reader.republish(readerKey.self, record.bytes), { code: 'IPNS_INVALID' })
+})
+
+test('lookups of the own name share a signature, but get a new value at once, and never an expired record', async (t) => {
+  const { clock, signer, publisher } = setUp(0)
+  await publisher.publish(one, { lifetimeMs: hourMs })
+  const signatures = t.mock.method(signer, 'sign')
+  const checks = t.mock.method(signer, 'verify')
+
+  for (let at = 0; at < 3; at++) assert.equal((await publisher.resolve(signer.self)).value, one)
+  assert.deepEqual([signatures.mock.callCount(), checks.mock.callCount()], [0, 0])
+
+  await publisher.publish(two, { lifetimeMs: hourMs })
+  assert.equal((await publisher.resolve(signer.self)).value, two)
+  await clock.advance(2 * hourMs)
+  assert.equal((await publisher.resolve(signer.self)).value, two)
+})
