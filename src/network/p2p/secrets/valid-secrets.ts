@@ -26,6 +26,8 @@ export class ValidSecrets implements Admission {
   #allSecrets: ValidSecret[]
   /** By peer, the key id of the secret that opened the last connection: the newest that both have. */
   readonly #sharedKeyIds = new Lru<PeerId, string>(networkLimits.connectionsMax)
+  /** This peer's HMAC for each secret. Every request of a client asks whether the peer has a proof. */
+  readonly #ownProofs = new WeakMap<Uint8Array, Uint8Array>()
 
   /** `bootstrap`: peers whose addresses the user has set. Throws SECRET_INVALID. */
   constructor(clock: Clock, options: { self: PeerId; secrets: Secrets; bootstrap: readonly PeerId[] }) {
@@ -90,10 +92,16 @@ export class ValidSecrets implements Admission {
 
     const proofs: Uint8Array[] = []
     for (const { keys } of ordered) {
-      if (keys.memberKey) proofs.push(memberProof(keys.memberKey, this.#self))
+      if (keys.memberKey) proofs.push(this.#ownProof(keys.memberKey))
     }
 
     return proofs.length > 0 ? new Uint8Array(Buffer.concat(proofs)) : undefined
+  }
+
+  #ownProof(memberKey: Uint8Array): Uint8Array {
+    const proof = this.#ownProofs.get(memberKey) ?? memberProof(memberKey, this.#self)
+    this.#ownProofs.set(memberKey, proof)
+    return proof
   }
 
   proves(peer: PeerId, proof: Uint8Array): boolean {
