@@ -3,17 +3,18 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { systemClock } from '../../base/clock.ts'
+import { lazy } from '../../base/lazy.ts'
 import type { Sentence } from '../../base/suggestions.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Caller } from '../../peer/kubo/deps.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
 import { Backlog } from './backlog.ts'
 import type { Protocol } from './foreign-call.ts'
-import { dropBody } from './replies.ts'
+import { abortOnDisconnect, dropBody } from './replies.ts'
 
 const protocols: Record<string, () => Promise<Protocol>> = {
-  '/api/v0': async () => (await import('./kubo/serve.ts')).kuboRpc,
-  '/pins': async () => (await import('./pinning/serve.ts')).pinningService,
+  '/api/v0': lazy(async () => (await import('./kubo/serve.ts')).kuboRpc),
+  '/pins': lazy(async () => (await import('./pinning/serve.ts')).pinningService),
 }
 
 /** The root path of the protocol that a URL belongs to, if any. */
@@ -42,8 +43,7 @@ export class ForeignProtocols {
    * request fails with ACCESS_DENIED. `url` may contain a secret, so never put it in a log or a response.
    */
   async serve(request: IncomingMessage, response: ServerResponse, url: string, refusal?: Sentence): Promise<void> {
-    const gone = new AbortController()
-    response.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the caller went away')))
+    const gone = abortOnDisconnect(response, 'the caller went away')
 
     const root = foreignRootOf(url)!
     const protocol = await protocols[root]!()

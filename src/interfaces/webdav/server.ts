@@ -12,7 +12,7 @@ import { Backlog } from '../http/backlog.ts'
 import type { Drain } from '../http/drain.ts'
 import { type Exposed, openExposed } from '../http/exposed.ts'
 import { FailedLogins } from '../http/failed-logins.ts'
-import { dropBody } from '../http/replies.ts'
+import { abortOnDisconnect, dropBody } from '../http/replies.ts'
 import { DavCall, type Services, sendXml } from './call.ts'
 import { DeadProperties } from './dead-properties.ts'
 import { get } from './get.ts'
@@ -97,8 +97,7 @@ export function openWebdav(
 
 /** Answers a request, and turns any failure into a refusal. */
 async function respond(deps: ServerDeps, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const gone = new AbortController()
-  response.once('close', () => gone.abort())
+  const gone = abortOnDisconnect(response, 'the client closed the connection')
   response.setHeaders(everyAnswer)
 
   try {

@@ -30,10 +30,16 @@ export function codecIn(options: Options, name: string, fallback: string): numbe
 }
 
 export function hashIn(options: Options, name: string): number {
-  const supported = Object.keys(hashes).filter((hash) => digestBytesOf(hashes[hash]!) !== undefined)
   // Kubo ignores the case of these names.
-  const lowerCase = options.text(name)?.toLowerCase() ?? ''
-  return hashes[supported.includes(lowerCase) ? lowerCase : options.only(name, ...supported)]!
+  const wanted = options.text(name)?.toLowerCase() ?? 'sha2-256'
+  if (isSupported(wanted)) return hashes[wanted]!
+
+  // This throws. Listing the supported functions runs each of them, so only a refusal does it.
+  return hashes[options.only(name, ...Object.keys(hashes).filter(isSupported))]!
+}
+
+function isSupported(hash: string): boolean {
+  return Object.hasOwn(hashes, hash) && digestBytesOf(hashes[hash]!) !== undefined
 }
 
 /** Undefined for an unknown hash function. */
