@@ -1,6 +1,7 @@
 // Writes or deletes paths of a folder directly, without a directory on a disk. Disks then apply the change as they
 // would another machine's. The replaced content becomes a version.
 
+import type { Block } from '../../core/block.ts'
 import type { Edit, Item } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
 import type { Author } from './edits.ts'
@@ -14,6 +15,8 @@ import type { Directory, State } from './types.ts'
 export interface Put {
   names: readonly string[]
   item: Item | undefined
+  /** The item's content, if that is one block that is not stored yet. `SharedState.put` stores it with the state. */
+  block?: Block | undefined
   /** The tag of the version to replace, or null to replace nothing. Default: the visible item at the path. */
   before?: string | null | undefined
   /** Marks the item as a conflict copy of content that was written at this time. */

@@ -218,10 +218,11 @@ export class SharedState implements FolderState {
 
   /**
    * Applies changes that do not come from the local directory, and returns the new tags. The caller must hold a lease
-   * on the new content.
+   * on the new content, unless its put has it as a `block`.
    */
   async put(puts: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
-    await this.#deps.requireContent?.(puts, options)
+    const withStoredContent = puts.filter(({ block }) => !block)
+    await this.#deps.requireContent?.(withStoredContent, options)
 
     const paths = puts.map(({ names }) => names.join('/'))
     const refused = await this.admitPaths(paths, options)
@@ -233,7 +234,14 @@ export class SharedState implements FolderState {
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
       const base = await this.#upgrades.upgradedIfLarge(deps, puts.length)
-      return await putTagged(deps, base, puts, { ...this.#authorFor('notOnDisk'), isExact: options.isExact })
+      for (const { block } of puts) {
+        if (block) await deps.writer.put(block)
+      }
+
+      const outcome = await putTagged(deps, base, puts, { ...this.#authorFor('notOnDisk'), isExact: options.isExact })
+      // Storing a new state flushes the writer. Without one, the blocks may still replace lost ones.
+      if (outcome.state === this.#state) await deps.writer.flush()
+      return outcome
     })
   }
 

@@ -109,7 +109,7 @@ function secondsOf(call: DavCall): number {
 
 async function createEmpty(call: DavCall, resource: Resource): Promise<void> {
   await using content = await call.services.served.ingest(resource.folder, Readable.from([]), { signal: call.signal })
-  await store(call, resource, fileItem(call, resource, content))
+  await store(call, resource, { item: fileItem(call, resource, content) })
 }
 
 function sendLock(call: DavCall, status: number, heldLock: Lock): void {

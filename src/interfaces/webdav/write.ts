@@ -1,5 +1,6 @@
 // PUT, MKCOL and DELETE. An upload enters the folder only after all of it has been stored and checked.
 import { createHash } from 'node:crypto'
+import type { Put } from '../../folders/map/put.ts'
 import type { Item } from '../../folders/types.ts'
 import type { Ingested } from '../../peer/buckets/folders.ts'
 import type { DavCall } from './call.ts'
@@ -30,7 +31,7 @@ export async function put(call: DavCall): Promise<void> {
   const announcedBytes = Number(call.header('content-length') ?? call.header('x-expected-entity-length') ?? 0)
   requireRoom(announcedBytes, availableBytes)
 
-  await using content = await served.ingest(resourceAtStart.folder, checkedBody(call, availableBytes), {
+  await using content = await served.ingestObject(resourceAtStart.folder, checkedBody(call, availableBytes), {
     signal: call.signal,
   })
   const isNew = await call.change(async (resource) => {
@@ -39,7 +40,7 @@ export async function put(call: DavCall): Promise<void> {
     if (resource.folder.options.id !== resourceAtStart.folder.options.id)
       throw new Refusal(409, 'another folder took this name during the upload; the file was not saved')
 
-    await store(call, resource, fileItem(call, resource, content, mtimeMs))
+    await store(call, resource, { item: fileItem(call, resource, content, mtimeMs), block: content.block })
     return !resource.entry
   })
 
@@ -71,10 +72,10 @@ export function fileItem(call: DavCall, { entry }: Resource, content: Ingested, 
   return { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs: mtimeMs ?? Math.round(call.services.clock.nowMs()) }
 }
 
-export async function store(call: DavCall, resource: Resource, item: Item): Promise<void> {
+export async function store(call: DavCall, resource: Resource, put: Pick<Put, 'item' | 'block'>): Promise<void> {
   // Start a new resource without properties. A file deleted outside WebDAV may have left some at this path.
   if (!resource.entry) await call.services.properties.remove(placeOf(resource))
-  await resource.folder.state.put([{ names: resource.names, item }], { signal: call.signal })
+  await resource.folder.state.put([{ names: resource.names, ...put }], { signal: call.signal })
 }
 
 async function requireWritable(call: DavCall, resource: Resource): Promise<void> {
@@ -127,7 +128,7 @@ export async function mkcol(call: DavCall): Promise<void> {
     await requireConditions(call, resource)
     requireUnlocked(call, resource, 'name')
 
-    await store(call, resource, directoryItem)
+    await store(call, resource, { item: directoryItem })
   })
   call.end(201)
 }

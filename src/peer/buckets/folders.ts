@@ -245,7 +245,7 @@ export class ServedFolders {
     return ingestIntoStore(folder, content, options, () => this.#deps.collectSoon())
   }
 
-  /** Like `ingest`, for the content of one `Bucket.write`. Small content stays in memory, which saves a transaction. */
+  /** Like `ingest`, but small content stays in memory as `block`. Storing it with the change saves a transaction. */
   ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
     return ingestSmallInMemory(content, (large) => this.ingest(folder, large, options))
   }

@@ -20,7 +20,7 @@ export interface Ingested extends AsyncDisposable {
   readonly cid: CID
   readonly sizeBytes: number
   readonly dagBytes: number
-  /** Small content as one block that is still only in memory. The object's commit stores it. */
+  /** Small content as one block that is still only in memory. The change that adds it to a folder stores it. */
   readonly block?: Block | undefined
 }
 
