@@ -1,5 +1,6 @@
 // Decides how long this machine's next head waits (see publisher.ts). There are three cases:
-// - It names a state that is new to the other machines. It is published at once, unless the state is a commit.
+// - It names a state that is new to the other machines. It is published at once, unless the state is a commit or
+//   this machine is the only member.
 // - It only repeats a known state, and nothing else has changed. It is *withheld*, if all machines support that.
 // - Otherwise it is *coalesced*: it waits briefly, so that further changes can join it.
 
@@ -9,6 +10,7 @@ import type { Membership } from '../../core/ports.ts'
 import { folderLimits } from '../limits.ts'
 import type { FolderRecords } from '../registry/records.ts'
 import { committedHeadIntervalMs } from './crowd.ts'
+import { isOnlyMember } from './head-status.ts'
 import type { PublishedFolder } from './published-folder.ts'
 
 interface Deps {
@@ -80,10 +82,16 @@ export class HeadDelay {
     return this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
   }
 
-  /** A new state is published at once. A committed one is on a majority already, so its heads are spaced out. */
+  /**
+   * A new state is published at once, with two exceptions whose heads are spaced out. A committed state is on a
+   * majority already. The only member withholds its head meanwhile, so a listing or a new member still gets it at once.
+   */
   #delayOfNewStateMs(publishedMs: number | undefined, nowMs: number): number {
     const { state, others } = this.#folder
-    if (!state.isCommitted || publishedMs === undefined) return 0
+    if (publishedMs === undefined) return 0
+
+    if (isOnlyMember(this.#deps.membership) && this.#mayWithhold()) this.#withheldSinceMs ??= nowMs
+    else if (!state.isCommitted) return 0
 
     return publishedMs + committedHeadIntervalMs(others.length) - nowMs
   }

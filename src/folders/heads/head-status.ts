@@ -32,6 +32,10 @@ export function hasLeft(membership: Membership, peer: PeerId): boolean {
   return (membership.member(peer)?.state ?? 'left') === 'left'
 }
 
+export function isOnlyMember(membership: Membership): boolean {
+  return membership.members().every(({ peer, state }) => peer === membership.self || state === 'left')
+}
+
 export function isAway(membership: Membership, peer: PeerId): boolean {
   return membership.member(peer)?.liveness !== 'alive'
 }
