@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import { type Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { LinksOf } from '../../core/ports.ts'
+import { keyOfNode } from '../../core/walk.ts'
 import { ExchangeError } from './errors.ts'
 
 export class Frontier {
@@ -26,7 +27,7 @@ export class Frontier {
   expand(node: Block): void {
     const links = this.#linksOf(node)
     this.#linkCount += links.length
-    const depth = (this.#depths.get(node.cid.toString()) ?? 0) + 1
+    const depth = (this.#depths.get(keyOfNode(node.cid)) ?? 0) + 1
     this.#levels.push({ links: links.reverse(), depth })
   }
 
@@ -51,9 +52,9 @@ export class Frontier {
           `the DAG above ${cid} has more than ${limits.walkItemsMax} links to follow at one time`,
         )
 
-      const name = cid.toString()
-      if (this.#depths.has(name)) continue
-      this.#depths.set(name, this.depth)
+      const key = keyOfNode(cid)
+      if (this.#depths.has(key)) continue
+      this.#depths.set(key, this.depth)
       return cid
     }
   }
