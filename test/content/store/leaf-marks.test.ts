@@ -212,7 +212,6 @@ test('marks move with their blocks to an added disk, and a collection can do wit
     await store.diskChanges.remove(home)
     const later = [pbLeaf(100), pbLeaf(100_000)]
     const root = await pinned(store, later)
-    await store.gc()
     for (const { cid } of [...moved, ...later]) assert.ok(store.isKnownLeaf(cid))
 
     const garbage = node([root.cid], 'unpinned')
