@@ -8,7 +8,6 @@ import { Lru } from '../../base/lru.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
 import { limits } from '../../core/limits.ts'
-import type { Place } from './block-files.ts'
 import { withDescriptor } from './descriptors.ts'
 import { paddedToPage, refusesDirectIo } from './durable-files.ts'
 import { storeLimits } from './limits.ts'
@@ -27,7 +26,7 @@ function openForReading(path: string, flags = 0): Promise<FileHandle> {
 }
 
 /** Reads a whole file, or as much of `place` as it has, into a new buffer. */
-export function readBytes(path: string, place: Place | undefined): Promise<Uint8Array> {
+export function readBytes(path: string, place?: { offset: number; sizeBytes: number }): Promise<Uint8Array> {
   const readFrom = async (file: number): Promise<Uint8Array> => {
     const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? (await bytesToRead(file)))
     const offset = place?.offset ?? 0
