@@ -227,6 +227,10 @@ export interface BlockWriter extends AsyncDisposable {
   putCloned?(cid: CID, range: CloneRange, options?: Abortable): Promise<void>
   /** Brings a block that is already here under this writer's lease; false if it is not here. */
   touch(cid: CID): boolean
+  /** The size of the blocks that `put` has found new. Undefined once a commit has begun, or a file was referred to. */
+  readonly newBytes?: number | undefined
+  /** Makes the unflushed blocks count as held for the cluster. The caller must have an `isHeld` lease until the flush. */
+  hold?(): void
   /**
    * Resolves when all blocks added so far are durable (fsync). If it throws, none may be assumed stored. `rows` is a
    * change to a table that is committed in the same transaction as the last of these blocks.
@@ -247,7 +251,12 @@ export interface Table {
   /** Entries with `from <= key < to`, in key order. Safe while the table changes. */
   range(bounds: { from?: string; to?: string; limit?: number }): Iterable<[key: string, value: Uint8Array]>
   /** All or nothing; resolves when durable. */
-  write(operations: TableOperation[], options?: Deferrable): Promise<void>
+  write(operations: TableOperation[], options?: Deferrable & Shareable): Promise<void>
+}
+
+export interface Shareable {
+  /** Makes the write instead of the table, in one transaction with changes of its own. Only for a store's tables. */
+  commitWith?: ((rows: PreparedRows) => Promise<unknown>) | undefined
 }
 
 export interface Deferrable {

@@ -71,6 +71,16 @@ export interface RootEdit {
   label?: string | undefined
   /** For a pin that only names keep: the edit leaves a pin alone that was made in any other way. */
   isForNames?: boolean | undefined
+  /** For a pin outside a cluster: when it ends, unless it is pinned for longer already. Without one it never does. */
+  expiry?: Expiry | undefined
+  /** The release of a pin takes effect only if the pin still expires at this time. */
+  ifExpiresMs?: number | undefined
+}
+
+export interface Expiry {
+  atMs: number
+  /** Stands for a name that came with the expiry, which therefore does not wait for it. */
+  tag: string | undefined
 }
 
 /** An atomic change of roots and table rows: all of it becomes durable, or none. */

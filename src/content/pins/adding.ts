@@ -6,9 +6,10 @@
 
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
-import { sentenceOf } from '../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
 import { groupsFor, type ResolvedOptions, withGroupsAndPlacement } from './added-groups.ts'
+import { additionOf } from './coordinator/holder-changes.ts'
 import { PinsError } from './errors.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { PendingRequest } from './holder/holdings-startup.ts'
@@ -27,6 +28,7 @@ import {
 } from './pin.ts'
 import type { PinRecord } from './ports.ts'
 import { seriesFor } from './series.ts'
+import { isHeldHere, soleRecord, verifiedCopy, withSelfAsHolder } from './sole-owner.ts'
 import type { PinOptions } from './types.ts'
 
 const requestIdBytes = 12
@@ -55,7 +57,7 @@ class PinAttempt {
   readonly #request: PinRequest
   readonly #label: NonNullable<Pin['label']>
   /** The request as it is stored locally. Undefined with `streamed`, where this machine keeps no copy. */
-  readonly #localRequest: PendingRequest | undefined
+  #localRequest: PendingRequest | undefined
   /** The pin's new groups, once they are built. Stays undefined if the pin needs none. */
   #newGroups: SetBuilder | undefined
 
@@ -70,21 +72,22 @@ class PinAttempt {
     const { pinRequest, label } = newRequest(parts, cid, options)
     this.#request = pinRequest
     this.#label = label
-
-    if (!options.streamed) {
-      const { holdings } = parts
-      this.#localRequest = { key, id: pinRequest.id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
-    }
   }
 
   /** `startOver` makes a new attempt, with a new request. */
   async run({ startOver }: { startOver: () => Promise<Pin> }): Promise<Pin> {
-    const { writer } = this.#options
+    const { holdings } = this.#parts
+    const { writer, streamed } = this.#options
+    const key = this.#key
+
+    const committed = this.#mayShareCommit ? await this.#writeInOneCommit() : undefined
+    if (committed) return committed
 
     // Store the request locally first, so that after a crash the next process can check whether the record was written.
-    if (this.#localRequest) {
-      const localPin = this.#withNewRequest(this.#localRequest.before)
-      await this.#parts.holdings.addOwn(this.#cid, localPin, this.#localRequest, writer)
+    if (!streamed) {
+      const before = holdings.ownPin(key)
+      this.#localRequest = { key, id: this.#request.id, before, hadRoot: holdings.hasRoot(key, this.#cid) }
+      await holdings.addOwn(this.#cid, this.#withNewRequest(before), this.#localRequest, writer)
     }
 
     try {
@@ -109,6 +112,55 @@ class PinAttempt {
     }
   }
 
+  get #mayShareCommit(): boolean {
+    const options = this.#options
+    const isSmall = options.sizeBytes <= limits.smallPinBytesMax && !this.#parts.pinSets.isGrouped(options)
+    return isSmall && !options.streamed && soleRecord(this.#parts, this.#key) !== undefined
+  }
+
+  /**
+   * Commits the blocks, the root, the copies and the record together (sole-owner.ts). Returns undefined, without having
+   * pinned anything, if that has become impossible.
+   */
+  async #writeInOneCommit(): Promise<Pin | undefined> {
+    const parts = this.#parts
+    const { holdings, coordinator, copyLog, self } = parts
+    const key = this.#key
+
+    // The holder knows which part of a pin that extends another one it has verified already.
+    const needsCopy = !holdings.get(key) && !this.#options.offload && !this.#options.base
+    await using copy = needsCopy ? await verifiedCopy(parts, this.#cid, this.#options) : undefined
+
+    const record = soleRecord(parts, key)
+    if (!record) return undefined
+
+    const currentPin = pinOf(record)
+    const requested = this.#nextRecord(currentPin)
+    const isComplete = holdings.get(key) ? isHeldHere(parts, key, currentPin) : copy !== undefined
+    const held = isComplete ? withSelfAsHolder(parts, key, requested) : undefined
+    const pin = held ?? requested
+
+    const write = (): Promise<void> =>
+      holdings.addWithRecord(key, this.#cid, {
+        own: { ...this.#withNewRequest(holdings.ownPin(key)), isBalanced: pin.isBalanced },
+        held,
+        writer: copy?.writer ?? this.#options.writer,
+        writeRecord: (commitWith) =>
+          parts.records.putWith!(key, encodePin(pin), { context: record.context, commitWith }),
+      })
+
+    try {
+      if (!held) await write()
+      else await copyLog.around(additionOf(self, requested), () => coordinator.changeHere(key, 'held', write))
+    } catch (error) {
+      if (codeOf(error) === 'RING_CHANGED') return undefined
+      throw error
+    }
+
+    if (held) copy?.reservation.keep()
+    return pin
+  }
+
   /** True if `#newGroups` are the caller's (`streamed`), and also if neither exist. */
   get #usesCallersGroups(): boolean {
     return this.#newGroups === this.#options.streamed
@@ -130,15 +182,18 @@ class PinAttempt {
   }
 
   async #writeRecord({ context }: PinRecord, currentPin: Pin | undefined): Promise<Pin> {
-    const newGroups = this.#newGroups
-    const hasSeries = Boolean(this.#seriesOf(currentPin))
-    const requested = this.#withNewRequest(currentPin)
-    const pin = withGroupsAndPlacement(this.#parts, requested, { currentPin, newGroups, hasSeries })
+    const pin = this.#nextRecord(currentPin)
 
     // The groups of an unfinished add expire. This throws if that has happened, since they may have lost their copies.
-    newGroups?.requireUnexpired()
+    this.#newGroups?.requireUnexpired()
     await this.#parts.records.put(this.#key, encodePin(pin), { context, signal: this.#options.signal })
     return pin
+  }
+
+  #nextRecord(currentPin: Pin | undefined): Pin {
+    const hasSeries = Boolean(this.#seriesOf(currentPin))
+    const requested = this.#withNewRequest(currentPin)
+    return withGroupsAndPlacement(this.#parts, requested, { currentPin, newGroups: this.#newGroups, hasSeries })
   }
 
   /** The bookkeeping after the write. The pin exists by now, so failures are only logged. */

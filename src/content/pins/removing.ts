@@ -9,6 +9,7 @@ import { loggedUnlessAborted } from '../../base/failures.ts'
 import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { pausesDeletion } from '../../core/release.ts'
 import { requireRight } from '../../core/rights.ts'
+import { removalOfAll } from './coordinator/holder-changes.ts'
 import { PinsError } from './errors.ts'
 import { isOfAnyName } from './name-tags.ts'
 import type { Parts } from './parts.ts'
@@ -34,6 +35,7 @@ import {
   withOwnRequests,
   withRemoval,
 } from './removal-rules.ts'
+import { isOnlyHere } from './sole-owner.ts'
 import { restored, trashOf } from './trash.ts'
 import type { PinRequests, UnpinOptions } from './types.ts'
 
@@ -71,8 +73,10 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   // Release custody before writing the record, so that the command can be repeated if this fails.
   if (releasesCustody && !isWanted(after)) await history.releasePin(cid, before, trashMs, { signal })
 
+  const isLocal = !isWanted(after) && isOnlyHere(deps, key, recordedPin)
   if (before.pinRequests.length > 0) {
-    const { siblings = [] } = await records.put(key, encodePin(after), { context: record.context, signal })
+    const write = (pin: Pin) => records.put(key, encodePin(pin), { context: record.context, signal })
+    const { siblings = [] } = await (isLocal ? writeAsOnlyHolder(deps, key, after, write) : write(after))
 
     // A concurrent write may have kept a removed request alive. If so, start over to remove that one too.
     // If the second attempt finds nothing to remove, the remaining steps are still done here.
@@ -85,6 +89,11 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
     await alignGroups(deps, after, signal)
   }
 
+  if (isLocal) {
+    await reconciler.checkNow(key)
+    return true
+  }
+
   // Drop this machine's own copy, unless the content was pinned here again meanwhile.
   const hasEndedNow = trashMs === 0 && after.pinRequests.length === 0
   const dropsOwnCopy = hasEndedNow && holdings.isOwn(key, ownPin) && !pausesDeletion(deps.membership)
@@ -95,6 +104,20 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
 
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
   return true
+}
+
+/** Writes the record as the coordinator would leave it once the only holder, this machine, has been told. */
+function writeAsOnlyHolder<T>(
+  { coordinator, copyLog }: Parts,
+  key: string,
+  pin: Pin,
+  write: (pin: Pin) => Promise<T>,
+): Promise<T> {
+  return coordinator.changeHere(key, 'released', () => {
+    if (isTrash(pin)) return write(pin)
+
+    return copyLog.around(removalOfAll({ key, pin }, 'ended'), () => write({ ...pin, holders: [] }))
+  })
 }
 
 /** Somebody who removes a pin would not expect its content to stay public. */

@@ -4,8 +4,8 @@
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import type { BlockWriter } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
-import type { RootsChange } from '../../core/roots.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { Series } from './ports.ts'
 
@@ -14,8 +14,8 @@ export interface PinOptions extends Abortable {
   copies?: number | undefined
   /** The total size of the DAG's distinct blocks. */
   sizeBytes: number
-  /** A writer with the last unflushed blocks, which become durable together with the root. */
-  writer?: RootsChange['writer']
+  /** A writer that was given the DAG's blocks and no others. The unflushed ones become durable with the root. */
+  writer?: Pick<BlockWriter, 'flush' | 'newBytes' | 'hold'> | undefined
   /** The number of blocks, if known. */
   blocks?: number | undefined
   /**
@@ -71,6 +71,13 @@ export interface PinRequests {
   hasEndedRequests: boolean
   /** Too few owners of the record answered, or they lack a request that a name has made here. */
   isPartial: boolean
+}
+
+export interface BriefPin {
+  cid: CID
+  /** The other version of `cid`, if both are pinned. */
+  alsoAs: CID | undefined
+  label: string | undefined
 }
 
 export interface WaitOptions extends Abortable, Reporting {

@@ -1,6 +1,6 @@
 // A table with group commit: writes that arrive during a commit are combined into the next one. Each write is still
 // atomic and resolves when it is durable. Writes that share a commit fail together.
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Shareable, Table, TableOperation } from '../../core/ports.ts'
 
 export class GroupCommitTable implements Table {
   readonly #table: Table
@@ -20,7 +20,10 @@ export class GroupCommitTable implements Table {
     return this.#table.range(bounds)
   }
 
-  write(operations: TableOperation[]): Promise<void> {
+  write(operations: TableOperation[], { commitWith }: Shareable = {}): Promise<void> {
+    // The transaction of another component must not make unrelated writes wait or fail.
+    if (commitWith) return this.#table.write(operations, { commitWith })
+
     for (const operation of operations) this.#waiting.push(operation)
     this.#nextCommit ??= Promise.withResolvers()
     const written = this.#nextCommit.promise

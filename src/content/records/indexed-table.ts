@@ -6,13 +6,13 @@
 // because its predecessors changed records without the index. If the row is missing or the seal does not match, the
 // worker builds the index.
 //
-// Callers must not have two writes in flight.
+// Callers must not have two writes of one record in flight.
 import { sameBytes } from '../../base/bytes.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { compareByCodePoint } from '../../base/code-points.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { partitionOf } from '../../core/keyspace.ts'
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Shareable, Table, TableOperation } from '../../core/ports.ts'
 import { rowsBelow, slicesOf } from '../../core/rows.ts'
 import { decodeSet } from './encoding.ts'
 import { fingerprintRow, indexRow, keyOfIndexRow, kinds, partsOfRow, rowOf, sealRow } from './rows.ts'
@@ -60,7 +60,7 @@ export class IndexedTable implements Table, Worker {
     return this.#deps.table.range(bounds)
   }
 
-  async write(operations: TableOperation[]): Promise<void> {
+  async write(operations: TableOperation[], options?: Shareable): Promise<void> {
     const changedRows = new Map<string, Uint8Array | undefined>()
     for (const operation of operations) {
       const [row, value] = 'put' in operation ? [operation.put, operation.value] : [operation.delete, undefined]
@@ -72,7 +72,7 @@ export class IndexedTable implements Table, Worker {
     const breaksSeal = keys.size > 0 && this.isComplete && !this.#isUnsealed
     if (breaksSeal) indexChanges.push({ put: sealRow, value: emptyValue })
 
-    await this.#deps.table.write([...operations, ...indexChanges])
+    await this.#deps.table.write([...operations, ...indexChanges], options)
   }
 
   /** The keys below `prefix` and after `after` that may have this fingerprint, in order. */

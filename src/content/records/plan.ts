@@ -5,7 +5,7 @@ import * as memberAdvice from '../../advice/members.ts'
 import { advise } from '../../base/suggestions.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Membership } from '../../core/ports.ts'
+import type { Membership, Shareable } from '../../core/ports.ts'
 import { ringOf } from '../placement/ring.ts'
 import { RecordsError } from './errors.ts'
 import { type Group, majorityOf, needOf, type Plan } from './quorum.ts'
@@ -21,7 +21,7 @@ export interface PlanDeps {
   layouts: LayoutStore
 }
 
-export interface Asked {
+export interface Asked extends Shareable {
   /** How many answers are required. Undefined means best effort: aim at a quorum, but accept fewer. */
   level: Level | undefined
   isStrict: boolean
@@ -38,6 +38,11 @@ export interface Asked {
 /** True if a level explicitly asks for more than one answer. */
 export function needsSeveral(level: Level | undefined): boolean {
   return level !== undefined && level !== 'one' && level !== 1
+}
+
+/** True if no other member stores a key, under the current ring or an earlier one. */
+export function isSoleOwner({ membership, rings }: PlanDeps, key: string): boolean {
+  return rings.groups(partitionOf(key)).every((owners) => owners.length === 1 && owners[0] === membership.self)
 }
 
 /** `asksAll` is true for a write, which goes to all owners. A read asks only as many as it needs. */

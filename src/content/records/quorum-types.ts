@@ -11,7 +11,7 @@ import type { Answer } from './messages.ts'
 import type { RecordsClient } from './peers.ts'
 import type { Ticker } from './quorum-call.ts'
 import type { Readiness } from './readiness.ts'
-import type { Replica } from './replica.ts'
+import type { IssueOptions, Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import type { Rules } from './rules.ts'
 import type { SearchDeps } from './search.ts'
@@ -34,8 +34,8 @@ export interface CoordinatorDeps extends SearchDeps {
   rules: Rules
   clock: Clock
   ticker: Ticker
-  /** Issues a write on this peer, which owns its key. `onDecided` receives the new set before it is durable. */
-  issueHere: (write: Write, onDecided: (set: Uint8Array) => void) => Promise<Answer>
+  /** Issues a write on this peer, which owns its key. */
+  issueHere: (write: Write, options: IssueOptions) => Promise<Answer>
   audience: Audience
   /** Gossips a write that `issueHere` has issued. */
   announce: (key: string, recipients: readonly PeerId[]) => void

@@ -6,10 +6,11 @@ import { abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { RecordsError } from './errors.ts'
 import { recordTimes } from './limits.ts'
 import type { Answer, Carried, Request } from './messages.ts'
 import { setsOf } from './peers.ts'
-import { type Asked, needsSeveral, planOf } from './plan.ts'
+import { type Asked, isSoleOwner, needsSeveral, planOf } from './plan.ts'
 import { ownersLacking, type Plan } from './quorum.ts'
 import type { QuorumCall } from './quorum-call.ts'
 import { partialWrite, quorumError } from './quorum-error.ts'
@@ -40,6 +41,11 @@ export class QuorumWriter {
   async write(write: Write, asked: Asked): Promise<Outcome> {
     const { peers, batchedPuts } = this.#deps
     const { key } = write
+
+    // Other owners get a write before it is durable here, and would keep it if the shared transaction failed.
+    if (asked.commitWith && !isSoleOwner(this.#deps, key))
+      throw new RecordsError('RING_CHANGED', `another member now stores '${key}' too`, { retryable: true })
+
     const plan = planOf(this.#deps, key, asked, { asksAll: true })
     const issued = await this.#issue(write, plan, asked)
 
@@ -103,7 +109,7 @@ export class QuorumWriter {
 
       // An issuer that is no owner has to deliver the write to all owners later.
       const missing = owners.includes(peer) ? [] : owners
-      if (peer === membership.self && missing.length === 0) return await this.#issueAsOwner(write)
+      if (peer === membership.self && missing.length === 0) return await this.#issueAsOwner(write, asked)
 
       const request = { type: 'issue', write: write.bytes, missing, isQuiet: asked.isQuiet } as const
       try {
@@ -124,9 +130,9 @@ export class QuorumWriter {
   }
 
   // Returns before the write is durable here, so that this peer and the other owners commit it in parallel.
-  async #issueAsOwner(write: Write): Promise<Issued> {
+  async #issueAsOwner(write: Write, { commitWith }: Asked): Promise<Issued> {
     const decided = Promise.withResolvers<Uint8Array>()
-    const answer = this.#deps.issueHere(write, decided.resolve)
+    const answer = this.#deps.issueHere(write, { onDecided: decided.resolve, commitWith })
     // `onDecided` is not called for a write that is already stored or is rejected, so fall back to the answer.
     answer.then((given) => decided.resolve(setsOf(given)[0]!), decided.reject)
     return {

@@ -10,7 +10,7 @@ import { TurnsByKey } from '../../base/turns.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Shareable, Table, TableOperation } from '../../core/ports.ts'
 import type { Tally } from '../../core/summary/tally.ts'
 import { hashOfRecord, PartitionDigests } from './digests.ts'
 import type { Dots } from './dots.ts'
@@ -45,9 +45,12 @@ export interface Stored {
   readonly bytes: Uint8Array
 }
 
-interface ChangeOptions {
+export interface IssueOptions extends Shareable {
   /** Receives the new set once its commit has begun. */
   onDecided?: (bytes: Uint8Array) => void
+}
+
+interface ChangeOptions extends IssueOptions {
   /** Called if the commit fails. */
   onLost?: () => void
   /** A vote in a strict operation, which is stored in the same transaction. */
@@ -115,11 +118,7 @@ export class Replica {
    * Gives a write its dot and stores it; a known write keeps its dot. Throws TOO_MANY_SIBLINGS. `onDecided` receives
    * the new set before it is durable and may send it to other peers at once. dots.ts explains why a crash is then safe.
    */
-  async issue(
-    write: Write,
-    missing: readonly PeerId[] = [],
-    onDecided: (bytes: Uint8Array) => void = () => {},
-  ): Promise<Stored> {
+  async issue(write: Write, missing: readonly PeerId[] = [], options: IssueOptions = {}): Promise<Stored> {
     const { dots, rules, verifier } = this.#deps
     const change = async (set: SiblingSet, partition: number) => {
       if (knows(set, write.id)) return set
@@ -130,7 +129,7 @@ export class Replica {
       if (refusal) throw refusal
       return next
     }
-    return await this.#change(write.key, missing, change, { onDecided, onLost: () => dots.lost() })
+    return await this.#change(write.key, missing, change, { ...options, onLost: () => dots.lost() })
   }
 
   /** Merges a set into the local record, and stores hints for the `missing` owners. Throws RECORD_INVALID. */
@@ -312,7 +311,7 @@ export class Replica {
     update: Update,
     rows: Rows,
     missing: readonly PeerId[],
-    { onDecided, onLost, vote }: ChangeOptions,
+    { onDecided, onLost, vote, commitWith }: ChangeOptions,
   ): Promise<Stored> {
     const { key, partition, before, set, bytes, asOwner } = update
     const old = asOwner ? rows.owned : rows.stoodIn
@@ -324,7 +323,7 @@ export class Replica {
     if (asOwner && rows.stoodIn) operations.push({ delete: rowOf(kinds.stoodIn, partition, key) })
     if (operations.length === 0) return { set, bytes }
 
-    const writing = this.#deps.table.write(operations)
+    const writing = this.#deps.table.write(operations, { commitWith })
     onDecided?.(bytes)
     // Report a failed commit before the next change of this key takes a dot.
     await writing.catch((error) => {

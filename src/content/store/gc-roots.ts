@@ -14,6 +14,7 @@ import { type Guard, NamedRoots, type Reason, type RootEdit, type RootsChange } 
 import type { Catalog } from './catalog.ts'
 import { type ExistingRoot, isNamedRoot, keepsContent, logEventsOf, requirePermitted } from './gc-root-releases.ts'
 import { encodePin, firstPinKey, keyOf, kinds, namedRootPrefix, type Pin, parsePin } from './gc-root-rows.ts'
+import { laterExpiry, PinExpiries } from './pin-expiries.ts'
 import { PinLabels } from './pin-labels.ts'
 import { CatalogTable } from './table.ts'
 
@@ -23,8 +24,12 @@ export interface Root extends Omit<Pin, 'addedMs'> {
   isNamed: boolean
 }
 
+/** How long a name may take to be set once its content is pinned. */
+const namingMs = 60_000
+
 export class GcRoots extends NamedRoots {
   readonly log: CopyLog
+  readonly expiries: PinExpiries
   readonly #catalog: Catalog
   readonly #clock: Clock
   /** Pins removed since the store was opened. */
@@ -43,6 +48,7 @@ export class GcRoots extends NamedRoots {
     this.#catalog = deps.catalog
     this.#clock = deps.clock
     this.#labels = new PinLabels(new CatalogTable(deps.catalog, 'pin-labels'))
+    this.expiries = new PinExpiries(new CatalogTable(deps.catalog, 'pin-expiries'))
     this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock, deps.log)
   }
 
@@ -146,6 +152,7 @@ export class GcRoots extends NamedRoots {
     }
 
     this.#countChange(releasedRoots)
+    if (edits.some(({ expiry }) => expiry)) this.expiries.onAdded()
   }
 
   #countChange(releasedRoots: readonly ExistingRoot[]): void {
@@ -170,15 +177,10 @@ export class GcRoots extends NamedRoots {
 
   /** Within a transaction: sets or removes one root. */
   #apply(edit: RootEdit, { keepsOtherVersion }: Pick<RootsChange, 'keepsOtherVersion'>): void {
-    const { name, root, metadataOnly, label, isForNames } = edit
+    const { name, root, metadataOnly, isForNames } = edit
     const { pins } = this.#catalog
 
-    const existing = isForNames && !isNamedRoot(name) ? this.get(name) : undefined
-    if (existing?.recursive && !existing.isForNames) return
-
-    // A label ends with its pin.
-    const changesLabel = root === undefined || label !== undefined
-    if (changesLabel && !isNamedRoot(name)) this.#labels.set(name, root && label)
+    if (!isNamedRoot(name) && !this.#applyToPin(name, edit)) return
 
     if (!root) {
       void pins.remove(keyOf(name))
@@ -192,6 +194,26 @@ export class GcRoots extends NamedRoots {
     if (isForNames) kind = kinds.forNames
 
     void pins.put(keyOf(name), encodePin(root, kind, this.#clock.nowMs()))
+  }
+
+  /** Within a transaction: updates the label and the expiry of a pin. Returns false if the edit leaves the pin alone. */
+  #applyToPin(cid: CID, { root, label, isForNames, expiry, ifExpiresMs }: RootEdit): boolean {
+    const pin = this.get(cid)
+    const before = { pin, expiry: pin && this.expiries.of(cid) }
+
+    if (isForNames && pin?.recursive && !pin.isForNames) {
+      // An expiry waits for a name, so the pin must not end before that name is set.
+      const atMs = Math.round(this.#clock.nowMs()) + namingMs
+      if (root && before.expiry) this.expiries.set(cid, { atMs: Math.max(before.expiry.atMs, atMs), tag: undefined })
+      return false
+    }
+
+    if (ifExpiresMs !== undefined && before.expiry?.atMs !== ifExpiresMs) return false
+
+    // Both end with their pin.
+    if (root === undefined || label !== undefined) this.#labels.set(cid, root && label)
+    if (expiry || before.expiry) this.expiries.set(cid, root && laterExpiry(before, expiry))
+    return true
   }
 
   #hasOtherVersion(name: string | CID): boolean {

@@ -2,7 +2,14 @@
 // told apart by a prefix, so that opening one costs nothing.
 import { copyOf } from '../../base/bytes.ts'
 import { limits } from '../../core/limits.ts'
-import type { Deferrable, PreparedRows, Table, TableOperation, TransactionalTable } from '../../core/ports.ts'
+import type {
+  Deferrable,
+  PreparedRows,
+  Shareable,
+  Table,
+  TableOperation,
+  TransactionalTable,
+} from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { StoreError } from './errors.ts'
 import { storeLimits } from './limits.ts'
@@ -32,9 +39,10 @@ export class CatalogTable implements TransactionalTable {
       yield [key.slice(this.#prefix.length), copyOf(value)]
   }
 
-  async write(operations: TableOperation[], { isDeferred }: Deferrable = {}): Promise<void> {
+  async write(operations: TableOperation[], { isDeferred, commitWith }: Deferrable & Shareable = {}): Promise<void> {
     const rows = this.prepare(operations)
-    if (isDeferred) await this.#catalog.defer(rows, operations.length)
+    if (commitWith) await commitWith(rows)
+    else if (isDeferred) await this.#catalog.defer(rows, operations.length)
     else await this.#catalog.changeTables(rows)
   }
 

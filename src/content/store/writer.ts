@@ -64,6 +64,7 @@ export interface WriterDeps {
 }
 
 export class StoreWriter implements BlockWriter {
+  newBytes: number | undefined = 0
   readonly #catalog: Catalog
   readonly #log: Log
   readonly #files: SpreadFiles
@@ -95,7 +96,10 @@ export class StoreWriter implements BlockWriter {
    * location counts as one item until its commit has ended.
    */
   readonly #backlog = { items: 0, memoryBytes: 0 }
+  /** Set by `hold`. */
+  #isHeld = false
   #failure: Error | undefined
+  #isClosed = false
   /** Resolves when a file write or a commit ends, which may make room for further blocks. */
   #progress = Promise.withResolvers<void>()
 
@@ -132,6 +136,7 @@ export class StoreWriter implements BlockWriter {
     const sizeBytes = block.bytes.byteLength
     this.#backlog.memoryBytes += sizeBytes
     this.#backlog.items++
+    if (this.newBytes !== undefined) this.newBytes += sizeBytes
 
     // In a store with added disks, DAG nodes are marked to stay in the catalog instead of going into a pack or file.
     const isNode = this.#files.isSpread && staysInCatalog(block)
@@ -159,6 +164,7 @@ export class StoreWriter implements BlockWriter {
 
     const key = cid.multihash.bytes
     this.#backlog.items++
+    this.newBytes = undefined
     this.#queue.locations.push({ key, reference, use })
 
     const needsEntry = use === uses.listed && !this.#isPending(textOf(key), { countsReference: true })
@@ -185,6 +191,7 @@ export class StoreWriter implements BlockWriter {
     if (this.#isPending(textOf(key), { countsReference: false })) return
 
     this.#backlog.items++
+    this.newBytes = undefined
     this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset })
   }
 
@@ -210,6 +217,10 @@ export class StoreWriter implements BlockWriter {
     return true
   }
 
+  hold(): void {
+    this.#isHeld = true
+  }
+
   async flush({ signal, rows }: Parameters<BlockWriter['flush']>[0] = {}): Promise<void> {
     // Wait only for writes that have already started, or a steady stream of puts could block the flush forever.
     await abortable(Promise.all(this.#fileWrites), signal)
@@ -223,10 +234,10 @@ export class StoreWriter implements BlockWriter {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#fail(new StoreError('STORE_FAILED', 'cannot store blocks: this block writer has been closed'))
+    this.#isClosed = true
     await Promise.all(this.#fileWrites)
 
-    // The writer is now marked as failed, so this commit discards the waiting blocks and deletes their files.
+    // The writer is closed, so this commit discards the waiting blocks and deletes their files.
     this.#commit()
     await this.#lastCommit
 
@@ -305,7 +316,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   async #waitForRoom({ signal }: Abortable): Promise<void> {
-    while (this.#isFull() && !this.#failure) {
+    while (this.#isFull() && !this.#failure && !this.#isClosed) {
       if (this.#fileWrites.size === 0) this.#commit()
       await abortable(this.#progress.promise, signal)
     }
@@ -361,6 +372,7 @@ export class StoreWriter implements BlockWriter {
 
     const batch = this.#queue.toBatch(writeRows)
     this.#queue = new Queue()
+    this.newBytes = undefined
 
     for (const pending of batch.blocks) {
       if (pending.kind !== 'touch') this.#committing.set(textOf(pending.key), pending)
@@ -411,9 +423,10 @@ export class StoreWriter implements BlockWriter {
     const catalog = this.#catalog
     const { heldBytes: heldBefore, uncollectedBytes: uncollectedBefore } = catalog.counts
 
+    const lease = this.#isHeld ? { generation: this.#leased.generation, isHeld: true } : this.#leased
     const unneeded = batch.blocks.flatMap((pending) => {
       const packed = pending.kind === 'inline' ? batch.packed.get(pending) : undefined
-      return applyPendingBlock(catalog, this.#leased, pending, packed)
+      return applyPendingBlock(catalog, lease, pending, packed)
     })
     for (const { key, reference, use } of batch.locations) {
       const hasFileChanged = this.#references.record(key, reference, use)
@@ -453,6 +466,7 @@ export class StoreWriter implements BlockWriter {
 
   #throwFailure(): void {
     if (this.#failure) throw this.#failure
+    if (this.#isClosed) throw new StoreError('STORE_FAILED', 'cannot store blocks: this block writer has been closed')
   }
 }
 

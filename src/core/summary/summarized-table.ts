@@ -13,7 +13,7 @@ import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { limits } from '../limits.ts'
-import type { Deferrable, Table, TableOperation } from '../ports.ts'
+import type { Deferrable, Shareable, Table, TableOperation } from '../ports.ts'
 import { rowsBelow, slicesOf } from '../rows.ts'
 import { times } from '../times.ts'
 import { counted } from '../units.ts'
@@ -108,7 +108,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
     return this.#deps.table.range(bounds)
   }
 
-  write(operations: TableOperation[], options?: Deferrable): Promise<void> {
+  write(operations: TableOperation[], options?: Deferrable & Shareable): Promise<void> {
     return this.writeWith(operations, (all) => this.#deps.table.write(all, options))
   }
 

@@ -9,15 +9,16 @@ import { unixfsV0 } from '../../content/files/unixfs/profiles.ts'
 import { transcode } from '../../content/files/unixfs/transcode.ts'
 import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
 import { valueTooLarge } from '../../content/files/unixfs/values.ts'
+import type { BriefPin } from '../../content/pins/types.ts'
 import { Block, dagJoseCodec, inlineBytes, sha256Code } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockWriter, Lease, LeaseOptions, LinksOf } from '../../core/ports.ts'
 import { requireUnnamed } from '../ground/names/names.ts'
-import { pinStatus } from '../ground/pins/pin-list.ts'
 import type { PinRequestOptions } from '../ground/pins/pin-request.ts'
-import { pinContent } from '../ground/pins/pins.ts'
-import { unpinContent } from '../ground/pins/unpin.ts'
+import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
+import { pinsetOf } from '../ground/pins/pinset.ts'
 import { contentOf } from '../ground/reading/content.ts'
+import { refusePrivateBlock } from '../ground/reading/read-rules.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
 import { NodeError } from '../home/errors.ts'
 import { nameAt } from '../node/named-content.ts'
@@ -57,7 +58,11 @@ export function addEntries(
   return withWriter(context, { isHeldNext: pin, isUnpinned: !pin }, async (writer, _lease, signal) => {
     const options = { ...settings, profile: { ...unixfsV0, ...shape }, entriesMax: rpcLimits.entriesMax, signal }
     const roots = await addUpload(onlyHash ? discardingWriter : writer, entries, options)
-    await writer.flush({ signal })
+
+    // The blocks of one small pin are committed in the same transaction as its root.
+    const isOneSmall = roots.length === 1 && roots[0]!.dagBytes <= limits.smallPinBytesMax
+    const sharesCommit = isOneSmall && pin && !publishes(context)
+    if (!sharesCommit) await writer.flush({ signal })
     if (!pin || onlyHash) return
 
     const distinct = new Map(roots.map((root) => [root.cid.toString(), root]))
@@ -66,7 +71,13 @@ export function addEntries(
 
       // Only here has the caller sent every byte. Other calls can link to content that it has never seen.
       if (publishes(context)) await context.deps.publishing.publishSupplied(cid, request, signal)
-      else await pinContent(context.deps.pinning(), cid, request, { dagBytes, blocks, signal })
+      else
+        await pinContent(context.deps.pinning(), cid, request, {
+          dagBytes,
+          blocks,
+          signal,
+          ...(sharesCommit && { writer }),
+        })
     })
   })
 }
@@ -191,8 +202,12 @@ export function pinPath(
 ): Promise<CID> {
   return runAt(context, path, 'pin add', async (content, ref, options) => {
     const cid = await cidOf(content, ref, options)
+    const pinning = context.deps.pinning()
+    const linksOf = context.deps.peer.reading.linksFor({ isByKey: true })
+    if (await pinIfStored(pinning, refusePrivateBlock(cid), labels, { ...options, linksOf })) return cid
+
     await content.fetchDag(cid, options)
-    await pinContent(context.deps.pinning(), cid, labels, options)
+    await pinContent(pinning, cid, labels, options)
     return cid
   })
 }
@@ -204,12 +219,19 @@ export async function pinAt(
 ): Promise<{ cid: CID; label: string; hasBothVersions: boolean } | undefined> {
   const cid = await cidAt(asAnonymous(context), path)
   try {
-    const { label = '', alsoAs } = await pinStatus(context.deps.pinning(), cid, context)
+    const { label = '', alsoAs } = await pinsetOf(context.deps.pinning()).status(cid, context)
     return { cid, label, hasBothVersions: alsoAs !== undefined }
   } catch (error) {
     if (codeOf(error) !== 'NOT_PINNED') throw error
     return undefined
   }
+}
+
+export function allPins({ deps, signal }: RpcContext): AsyncIterable<BriefPin> {
+  return deps.operations.stream({ signal }, async function* (signal) {
+    refuseOnStorage(deps.needOnline())
+    yield* pinsetOf(deps.pinning()).listBriefly({ signal })
+  })
 }
 
 /**
@@ -226,7 +248,7 @@ export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
     const unpublishes = publishes(context) && (await deps.publishing.isPublished(cid, signal))
     if (unpublishes) await deps.publishing.end(cid, signal)
 
-    return await unpinContent(deps.pinning(), cid, { isAutomatic: caller.keyId !== undefined, signal })
+    return await pinsetOf(deps.pinning()).unpin(cid, { isAutomatic: caller.keyId !== undefined, signal })
   })
 }
 

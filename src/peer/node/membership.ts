@@ -20,7 +20,7 @@ export function requireMember<T extends Pick<Components, 'members'> & { isAlone?
   if (components.isAlone)
     throw new NodeError(
       'NO_MEMBER',
-      'only a member of a cluster can do this; in the open network, all pins are public and have one copy and no expiry, and there are no folders or members',
+      'only a member of a cluster can do this; in the open network, all pins are public and have one copy, and there are no folders or members',
     )
   if (standing === 'none')
     throw new NodeError(
@@ -121,4 +121,9 @@ export function hasMetNobody({ members, records }: Pick<Components, 'members' | 
   if (records.formation.isWaiting) return true
 
   return members.members().length < 2 && records.status().hasMetNobody
+}
+
+/** True also for a home directory that withholds a cluster's content there. */
+export function isInOpenNetwork({ isAlone, publicPins }: Pick<Components, 'isAlone' | 'publicPins'>): boolean {
+  return isAlone || publicPins !== undefined
 }

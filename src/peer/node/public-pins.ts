@@ -40,20 +40,20 @@ export class PublicPins {
   readonly hasPath = (path: string): boolean => {
     const [, namespace, root = ''] = path.split('/')
 
-    return namespace !== 'ipfs' || this.#isPublic(CID.parse(root))
+    return namespace !== 'ipfs' || this.isPublic(CID.parse(root))
   }
 
   /** Limits an announcer to the public pins. Every pin passes it when it is added, and at each start. */
   guard(announcer: Announcer): Announcer {
     const announce: Announcer['announce'] = async (root, options = {}) => {
-      if (!this.#isPublic(root)) return
+      if (!this.isPublic(root)) return
 
       await this.#allowBlocksOf(root, options)
       await announcer.announce(root, options)
     }
 
     const provide: Announcer['provide'] = async (cid, options) => {
-      if (this.#isPublic(cid)) await this.#allowBlocksOf(cid, options ?? {})
+      if (this.isPublic(cid)) await this.#allowBlocksOf(cid, options ?? {})
       if (!this.hasBlock(cid)) throw notPublic(cid)
 
       await announcer.provide(cid, options)
@@ -62,7 +62,7 @@ export class PublicPins {
     return { ...announcer, announce, provide }
   }
 
-  #isPublic(root: CID): boolean {
+  isPublic(root: CID): boolean {
     const { store } = this.#deps
 
     return store.pins.get(root) !== undefined && !isClusterPin(store.table(clusterTables.pins), root)

@@ -12,7 +12,7 @@ import type { Announcer } from '../../network/routing/announcer.ts'
 import { nodeTimes } from './limits.ts'
 
 /** The pins of a store as `Roots`. Each pin keeps its whole DAG. */
-export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'list' | 'change'>): Roots {
+export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'expiries' | 'list' | 'change'>): Roots {
   return {
     has: (cid) => pins.get(cid) !== undefined,
     versionsOf(cid) {
@@ -21,14 +21,15 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'list' | 'change
       return pin.hasBothVersions ? [cid.toV0(), cid.toV1()] : [pin.cid]
     },
     labelOf: (cid) => pins.labelOf(cid),
+    expiryOf: (cid) => pins.expiries.of(cid),
     *list() {
       for (const { cid } of pins.list()) yield cid
     },
-    add: (cid, { edits, label, isForNames, ...change } = { edits: [], reason: superseded }) =>
-      pins.change({ ...change, edits: [{ name: cid, root: cid, label, isForNames }, ...edits] }),
-    async remove(cid, { edits, isForNames, ...change }) {
+    add: (cid, { edits, label, isForNames, expiry, ...change } = { edits: [], reason: superseded }) =>
+      pins.change({ ...change, edits: [{ name: cid, root: cid, label, isForNames, expiry }, ...edits] }),
+    async remove(cid, { edits, isForNames, ifExpiresMs, ...change }) {
       const wasKept = pins.get(cid) !== undefined
-      await pins.change({ ...change, edits: [{ name: cid, root: undefined, isForNames }, ...edits] })
+      await pins.change({ ...change, edits: [{ name: cid, root: undefined, isForNames, ifExpiresMs }, ...edits] })
       return wasKept
     },
   }
@@ -40,6 +41,7 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
     has: (cid) => roots.has(cid),
     versionsOf: (cid) => roots.versionsOf?.(cid) ?? [cid],
     labelOf: (cid) => roots.labelOf?.(cid),
+    expiryOf: (cid) => roots.expiryOf?.(cid),
     list: () => roots.list(),
     async add(cid, change) {
       await roots.add(cid, change)

@@ -11,9 +11,9 @@ import { eachOf } from '../../base/parallel.ts'
 import { advise } from '../../base/suggestions.ts'
 import { requireRight } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
-import { listPins, pinStatus } from '../ground/pins/pin-list.ts'
 import { requireValidPinRequest } from '../ground/pins/pin-request.ts'
 import { holdersPossible } from '../ground/pins/pinning-deps.ts'
+import { pinsetOf } from '../ground/pins/pinset.ts'
 import { rootOf } from '../ground/reading/content.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { NodeError } from '../home/errors.ts'
@@ -74,7 +74,7 @@ const isOfFolder = ({ open }: PinInfo): boolean => open !== undefined
 
 async function everyPin(deps: TrashDeps, signal: AbortSignal): Promise<Chosen[]> {
   const chosen: Chosen[] = []
-  for await (const pin of listPins(deps.pinning(), { signal })) {
+  for await (const pin of pinsetOf(deps.pinning()).list({ signal })) {
     if (!isOfFolder(pin)) chosen.push(chosenOf(deps, pin))
   }
 
@@ -85,7 +85,7 @@ async function pinsNamed(deps: TrashDeps, refs: readonly string[], options: Abor
   const chosen = new Map<string, Chosen>()
   for (const ref of refs) {
     const finding = deps.reading.run(ref, 'pin set', options, async (content, resolved, signal) =>
-      pinStatus(deps.pinning(), await rootOf(content, resolved, signal), { signal }),
+      pinsetOf(deps.pinning()).status(await rootOf(content, resolved, signal), { signal }),
     )
     const pin = await finding.catch((error: unknown) => {
       const [firstSegment] = ref.split('/')

@@ -4,11 +4,16 @@ import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { LinksOf } from '../../core/ports.ts'
 import { defaultLabelOf, requireValidPinRequest } from '../ground/pins/pin-request.ts'
-import { pinContent } from '../ground/pins/pins.ts'
+import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { waitForCopies } from '../ground/pins/wait-for-copies.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { withFetchLimit } from '../ground/reading/size-limit.ts'
 import { type PublicReadingDeps, readAsAsked } from '../public/outside/public-reading.ts'
+
+interface Pinned {
+  cid: CID
+  info: PinInfo
+}
 
 export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinOptions & KeyOptions): Promise<PinInfo> {
   const { state } = deps
@@ -16,10 +21,15 @@ export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinO
   requireValidPinRequest(pinning, options)
 
   const request = { defaultLabel: defaultLabelOf(ref), ...options }
-  const { cid, info } = await whileFetched(deps, ref, options, async (cid, signal) => ({
+  const pin = async (cid: CID, signal: AbortSignal): Promise<Pinned> => ({
     cid,
     info: await pinContent(pinning, cid, request, { signal }),
-  }))
+  })
+  const pinWithoutFetch = async (cid: CID, signal: AbortSignal): Promise<Pinned | undefined> => {
+    const info = await pinIfStored(pinning, cid, request, { linksOf: deps.reading.linksFor(options), signal })
+    return info && { cid, info }
+  }
+  const { cid, info } = await whileFetched(deps, ref, options, pin, pinWithoutFetch)
 
   const settled = await waitForCopies(pinning, cid, options, { ...options, pinned: info })
   if (options.offload) state.collectSoon()
@@ -27,12 +37,16 @@ export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinO
   return settled ?? info
 }
 
-/** Fetches the content of a REF for a pin, and runs `pin` while all its blocks are stored here and leased. */
+/**
+ * Fetches the content of a REF for a pin, and runs `pin` while all its blocks are stored here and leased. For plain
+ * content, `pinWithoutFetch` is tried first.
+ */
 export async function whileFetched<T>(
   deps: PublicReadingDeps,
   ref: string,
   options: PinOptions & KeyOptions,
   pin: (cid: CID, signal: AbortSignal) => Promise<T>,
+  pinWithoutFetch?: (cid: CID, signal: AbortSignal) => Promise<T | undefined>,
 ): Promise<T> {
   const { ports, state, reading } = deps
   const { store } = ports
@@ -54,6 +68,9 @@ export async function whileFetched<T>(
       await fetchAndCopyIn(content, cid, { store, lease, signal })
       return await pin(cid, signal)
     }
+
+    const pinned = resolved.space ? undefined : await pinWithoutFetch?.(cid, signal)
+    if (pinned) return pinned
 
     const checksLinks = pinning.components !== undefined && loose.keeps(cid.multihash.bytes)
 

@@ -13,9 +13,9 @@ import { restorableMs } from '../../folders/registry/trash.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Operations } from '../ground/in-flight.ts'
 import { requireUnnamed } from '../ground/names/names.ts'
-import { listPins, unpinnedInfo } from '../ground/pins/pin-list.ts'
+import { unpinnedInfo } from '../ground/pins/pin-info.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
-import { restorePin, unpinContent } from '../ground/pins/unpin.ts'
+import { pinsetOf } from '../ground/pins/pinset.ts'
 import { rootOf } from '../ground/reading/content.ts'
 import type { KeyOptions, Reading } from '../ground/reading/reading.ts'
 import type { Online } from '../node/online.ts'
@@ -51,7 +51,7 @@ function removePin(
 
     // An unpin by an access key counts as automatic, so that it does not end the holders' retention period.
     const isAutomatic = options.isByKey === true
-    return await unpinContent(pinning(), cid, { now, isAutomatic, signal })
+    return await pinsetOf(pinning()).unpin(cid, { now, isAutomatic, signal })
   })
 }
 
@@ -70,7 +70,7 @@ function listPinsAndFolders(
     }
 
     const folderStates = new Set(folders.flatMap(({ states }) => states))
-    const pins = untilGap(listPins(pinning(), { removed, signal }), (error) => {
+    const pins = untilGap(pinsetOf(pinning()).list({ removed, signal }), (error) => {
       incompleteError = error
     })
     for await (const pin of pins) {
@@ -99,7 +99,7 @@ function restore(
     }
 
     return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>
-      restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),
+      pinsetOf(pinning()).restore(await rootOf(content, resolved, signal), { signal }),
     )
   })
 }

@@ -1,15 +1,15 @@
 // `potluck verify`: reads every block of the store, and starts a repair if it finds damage and the peer is online. A
-// run that finds no damage clears the reported problem about corrupted blocks. Nobody repairs local pins, so a block
-// that one of them lacks is a problem too.
+// run that finds no damage clears the reported problem about corrupted blocks. No member has a copy of a local pin,
+// so a block that one of them lacks is a problem too.
 import type { CID } from 'multiformats/cid'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Verified } from '../../api/pins.ts'
-import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
 import type { Problem } from '../../content/store/verify.ts'
 import { counted } from '../../core/units.ts'
 import { type DamagedPin, repairAdvice } from '../ground/pins/damaged-pins.ts'
-import { clusterPins, type PinningDeps } from '../ground/pins/pinning-deps.ts'
+import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
+import { pinsetOf } from '../ground/pins/pinset.ts'
 import type { OwnFacts } from './status.ts'
 
 interface VerifyDeps extends Pick<OwnFacts, 'store' | 'online' | 'monitor'> {
@@ -25,18 +25,10 @@ export async function verifyStore(
   if (problems.length > 0)
     await Promise.all([online?.components.pins.repair(), online?.components.vault()?.pins.repair()])
 
-  const all = withDamagedPins(problems, await damagedLocalPins(pinning, options))
+  const all = withDamagedPins(problems, await pinsetOf(pinning).findDamaged({ signal: options.signal }))
   if (all.length === 0) monitor.verified()
 
   return { blocks, bytes, problems: all.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
-}
-
-async function damagedLocalPins(pinning: PinningDeps, { signal }: Abortable): Promise<DamagedPin[]> {
-  if (clusterPins(pinning)) return []
-
-  // Check even without a known loss: a release before 0.7.0 may have forgotten it.
-  await pinning.damagedPins.suspect()
-  return await pinning.damagedPins.all({ signal })
 }
 
 /** One problem for each block, which also names the pins that lack it. */

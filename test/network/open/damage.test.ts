@@ -1,11 +1,11 @@
-// Outside a cluster, a pin that has lost a block is reported everywhere, until it is fetched again or removed.
+// Outside a cluster, a pin that has lost a block is reported everywhere, until it is repaired or removed.
 import assert from 'node:assert/strict'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
-import { bytesOf, MiB } from '../../twins/cluster.ts'
+import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
 import { addText, homesFor, open } from './homes.ts'
 
 /** Damages the block file that contains these bytes. */
@@ -50,8 +50,7 @@ for (const profile of ['unixfs-v1-2025', 'unixfs-v0-2015'])
     await rot(path('a'), film.subarray(MiB, MiB + 64))
 
     assert.equal((await peer.verify()).problems.length, 1)
-    const rotReport = (await peer.status()).problems.find(({ kind }) => kind === 'rot')
-    assert.match(JSON.stringify(rotReport), /not fetched again automatically/)
+    assert.ok((await peer.status()).problems.some(({ kind }) => kind === 'rot'))
     const { blocks, incomplete } = await peer.gc()
     assert.deepEqual({ blocks, incomplete }, { blocks: 1, incomplete: [cid] })
     await peer.close()
@@ -63,11 +62,39 @@ for (const profile of ['unixfs-v1-2025', 'unixfs-v0-2015'])
     const other = await start('b', open)
     await other.add(film, { profile })
     await peer.connect(other.identity().addresses[0])
-    await peer.pinAdd(cid)
+    await peer.wait()
     assert.deepEqual(await reportsOn(peer, cid), allSay(false))
     await other.close()
     assert.ok((await buffer(peer.cat(cid))).equals(film))
   })
+
+test('a damaged pin is fetched again from a connected peer, without being asked', async (t) => {
+  const { start, path } = await homesFor(t)
+  const film = bytesOf(3 * MiB, 1)
+  const [peer, other] = [await start('a', open), await start('b', open)]
+  const { cid } = await peer.add(film)
+  await other.add(film)
+  await peer.connect(other.identity().addresses[0])
+
+  await rot(path('a'), film.subarray(MiB, MiB + 64))
+  assert.equal((await peer.verify()).problems.length, 1)
+  await eventually('the pin is repaired', async () => (await peer.status(cid)).state === 'held')
+
+  await other.close()
+  assert.ok((await buffer(peer.cat(cid))).equals(film))
+})
+
+test('`wait` does not call a damaged pin done', async (t) => {
+  const { start, path } = await homesFor(t)
+  const film = bytesOf(2 * MiB, 1)
+  const peer = await start('a', open)
+  const { cid } = await peer.add(film)
+  await rot(path('a'), film.subarray(0, 64))
+  await peer.verify()
+
+  const error = await peer.wait({ timeoutMs: 1_000 }).catch((error) => error)
+  assert.deepEqual([error.code, error.reasons.map(({ kind, pin }) => [kind, pin])], ['UNSETTLED', [['lost', cid]]])
+})
 
 test('while an inner node is lost, a collection keeps what may be below it, and names the pin', async (t) => {
   const { start, path } = await homesFor(t)

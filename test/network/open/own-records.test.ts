@@ -164,7 +164,6 @@ test('what needs a cluster stays refused', async (t) => {
 
   for (const call of [
     () => addText(peer, 'two', { copies: 2 }),
-    () => addText(peer, 'soon gone', { expiresMs: Date.now() + 60_000 }),
     () => addText(peer, 'elsewhere', { offload: true }),
     () => peer.keys.create('tv', { folders: ['films'] }),
     () => Array.fromAsync(peer.folders.list()),

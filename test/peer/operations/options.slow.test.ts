@@ -107,9 +107,8 @@ const sharedRows = {
     assert.equal((await pinOf(peer, (await pin({ wait: 1 })).cid)).held, 1)
     await refusedWithoutCluster(pin, { wait: 2 })
   },
-  async expiresMs({ peer, pin, isOpen }) {
+  async expiresMs({ peer, pin }) {
     const expiresMs = Date.UTC(2100, 5, 15)
-    if (isOpen) return await refusedWithoutCluster(pin, { expiresMs })
     assert.match((await pinOf(peer, (await pin({ expiresMs })).cid)).expires, /^2100-06/)
   },
   async offload({ peer, pin, isOpen }) {
@@ -302,10 +301,9 @@ const rows = {
   'add ignore': changesCid({ ignore: ['file'] }),
   'add preserveMode': changesCid({ preserveMode: true }),
   'add preserveMtime': changesCid({ preserveMtime: true }),
-  async 'add expiresWith'({ peer, isOpen }) {
+  async 'add expiresWith'({ peer }) {
     const name = randomUUID()
     const add = (options) => peer.add(chunks(text()), { expiresMs: Date.UTC(2100, 5, 15), ...options })
-    if (isOpen) return await refusedWithoutCluster(add, { expiresWith: name })
 
     const waitOf = async (options) => {
       const { cid } = await add(options)

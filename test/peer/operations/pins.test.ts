@@ -9,12 +9,11 @@ import type { Roots } from '../../../src/content/pins/ports.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import type { Member } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { listPins, pinStatus } from '../../../src/peer/ground/pins/pin-list.ts'
 import { requireValidPinRequest } from '../../../src/peer/ground/pins/pin-request.ts'
 import { copiesAdded } from '../../../src/peer/ground/pins/pin-results.ts'
 import type { PinningDeps } from '../../../src/peer/ground/pins/pinning-deps.ts'
 import { pinContent } from '../../../src/peer/ground/pins/pins.ts'
-import { unpinContent } from '../../../src/peer/ground/pins/unpin.ts'
+import { pinsetOf } from '../../../src/peer/ground/pins/pinset.ts'
 import { waitForCopies } from '../../../src/peer/ground/pins/wait-for-copies.ts'
 import type { Components } from '../../../src/peer/node/assemble.ts'
 import { announced } from '../../../src/peer/node/roots.ts'
@@ -206,33 +205,33 @@ test('the list has all pins of the cluster and the local-only ones', async () =>
   fakePins.pins.set(String(cid), status)
   await roots.add(cid)
   await roots.add(other)
-  const [first, second, ...more] = await Array.fromAsync(listPins(pinning(), {}))
+  const [first, second, ...more] = await Array.fromAsync(pinsetOf(pinning()).list({}))
   assert.deepEqual(first, status)
   assert.deepEqual([second?.cid, second?.copies, second?.state], [String(other), 1, 'incomplete'])
   assert.match(second?.why ?? '', /is missing/)
   assert.deepEqual(more, [])
 
   fakePins.pins.clear()
-  assert.match((await pinStatus(pinning(), cid, {})).why ?? '', /on this peer alone/)
+  assert.match((await pinsetOf(pinning()).status(cid, {})).why ?? '', /on this peer alone/)
 })
 
 test('the status of a pin comes from the cluster, else from the local store, else it fails', async () => {
   fakePins.pins.set(String(cid), statusOf(cid))
   await roots.add(other)
-  assert.equal((await pinStatus(pinning(), cid, {})).copies, 3)
-  assert.equal((await pinStatus(pinning(), other, {})).copies, 1)
-  await unpinContent(pinning(), other, {})
-  await assert.rejects(pinStatus(pinning(), other, {}), { code: 'NOT_PINNED' })
+  assert.equal((await pinsetOf(pinning()).status(cid, {})).copies, 3)
+  assert.equal((await pinsetOf(pinning()).status(other, {})).copies, 1)
+  await pinsetOf(pinning()).unpin(other, {})
+  await assert.rejects(pinsetOf(pinning()).status(other, {}), { code: 'NOT_PINNED' })
 })
 
 test('unpinning removes both cluster pins and local pins', async () => {
   fakePins.pins.set(String(cid), statusOf(cid))
   await roots.add(cid)
-  assert.equal((await unpinContent(pinning(), cid, {})).copies, 0)
+  assert.equal((await pinsetOf(pinning()).unpin(cid, {})).copies, 0)
   assert.deepEqual([fakePins.pins.size, roots.has(cid)], [0, true], 'the cluster lets go of the root when they may')
-  await unpinContent(pinning(), cid, {})
+  await pinsetOf(pinning()).unpin(cid, {})
   assert.deepEqual(announcing, [`+${cid}`, `-${cid}`])
-  await assert.rejects(unpinContent(pinning(), cid, {}), { code: 'NOT_PINNED' })
+  await assert.rejects(pinsetOf(pinning()).unpin(cid, {}), { code: 'NOT_PINNED' })
 })
 
 test('a pin that gets too few copies has a note with the reason', async () => {

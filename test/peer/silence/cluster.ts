@@ -9,6 +9,8 @@ import { assemble } from '../../../src/peer/node/assemble.ts'
 export const contentOf = (text) => streamOf(Buffer.from(text))
 export const textOf = async (chunks) => Buffer.concat(await Array.fromAsync(chunks)).toString()
 
+const noSecret = { proof: () => undefined, proves: () => false }
+
 /** Further members join at once, since every member computes every ring that it sees. */
 const joiningSingly = 12
 
@@ -20,7 +22,8 @@ export async function simulatedCluster(size, settings = () => ({})) {
     const machine = machines[at]
     machine.disk ??= new UserDisk(ports, new Map(), { isPlain: true, root: '/files' })
     machine.disk.attach(ports)
-    const started = await startLocalPeer(ports, { settings: settings(at), assemble, disks: [machine.disk] })
+    const ownPorts = settings(at).network === 'open' ? { ...ports, admission: noSecret } : ports
+    const started = await startLocalPeer(ownPorts, { settings: settings(at), assemble, disks: [machine.disk] })
     return Object.assign(machine, started).peer
   }
   const cluster = new Cluster({ start, log: () => silentLog }, { seed: 1, zones: 1 })

@@ -42,6 +42,11 @@ export function holderChanges(
   ]
 }
 
+/** The events for a small pin whose proven copy is recorded together with its request. */
+export function additionOf(holder: PeerId, { cid, holders }: Pin): CopyEvent[] {
+  return holders.includes(holder) ? [] : [{ event: 'added', subject: cid, holder, reason: 'new', provers: [holder] }]
+}
+
 export function removalOfAll(before: Keyed, reason: RemovalReason, provers: readonly PeerId[] = []): CopyEvent[] {
   return before.pin.holders.map((holder) => ({ event: 'removed', subject: subjectOf(before), holder, reason, provers }))
 }

@@ -250,7 +250,7 @@ export abstract class CopyIndex {
   }
 
   /** True while the rows of a key may be behind its copies in memory. */
-  protected abstract isBeingWritten(key: string): boolean
+  abstract isBeingWritten(key: string): boolean
 
   /** True if memory says which copies a key has. Its rows are then ignored: they may be about to be deleted. */
   #isInMemory(key: string): boolean {

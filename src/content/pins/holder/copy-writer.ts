@@ -8,8 +8,8 @@
 // A root without a copy would be taken for an *offline pin*, made while no peer ran, and be pinned in the cluster.
 import type { CID } from 'multiformats/cid'
 import { TurnsByKey } from '../../../base/turns.ts'
-import type { PreparedRows, TableOperation } from '../../../core/ports.ts'
-import { type Reason, type RootsChange, releasesOf, superseded } from '../../../core/roots.ts'
+import type { Deferrable, PreparedRows, TableOperation } from '../../../core/ports.ts'
+import { type RootsChange, releasesOf, superseded } from '../../../core/roots.ts'
 import type { SummarizedTable } from '../../../core/summary/summarized-table.ts'
 import { cidOfKey, isGroupKey, ownPrefix, type Pin, pinnedCidOf, replicaPrefix } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
@@ -26,6 +26,8 @@ interface Copies {
   own: ReadonlyMap<string, Pin>
   repinned: ReadonlyMap<string, unknown>
 }
+
+type Release = Pick<RootsChange, 'reason' | 'isDeferred'>
 
 export const partialSuffix = '/partial'
 
@@ -48,10 +50,13 @@ export class CopyWriter {
   }
 
   /** Writes a replica's row, unless by its turn it has been released or `isDue` returns false. */
-  writeReplica(replica: Replica, isDue = (): boolean => true): Promise<void> {
+  writeReplica(
+    replica: Replica,
+    { isDue = () => true, isDeferred }: Deferrable & { isDue?: () => boolean } = {},
+  ): Promise<void> {
     return this.turns.run(replica.key, async () => {
       const isReleased = this.#copies.replicas.get(replica.key) !== replica
-      if (!isReleased && isDue()) await this.#copies.rows.write([rowOf(replica)])
+      if (!isReleased && isDue()) await this.#copies.rows.write([rowOf(replica)], { isDeferred })
     })
   }
 
@@ -77,7 +82,7 @@ export class CopyWriter {
    * Deletes a copy's row and the roots that only it needs. If the write fails, `restore` puts the copy back into
    * memory, because a root without a copy would be taken for an offline pin.
    */
-  release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
+  release(copy: GuardedCopy, release: Release, restore: () => void): Promise<void> {
     const { key } = copy
     const copies = copy.kind === 'own' ? this.#copies.own : this.#copies.replicas
     this.#leaving.add(copy)
@@ -87,7 +92,7 @@ export class CopyWriter {
         // The key has got a new copy while this release waited for its turn. That copy needs the row and the roots.
         if (copies.has(key)) return
 
-        await this.#deleteRowAndRoots(copy, reason)
+        await this.#deleteRowAndRoots(copy, release)
       } catch (error) {
         if (!copies.has(key)) restore()
         throw error
@@ -97,7 +102,7 @@ export class CopyWriter {
     })
   }
 
-  #deleteRowAndRoots({ kind, key, pin }: GuardedCopy, reason: Reason): Promise<void> {
+  #deleteRowAndRoots({ kind, key, pin }: GuardedCopy, release: Release): Promise<void> {
     const { roots, named } = this.#deps
     const { rows: storedRows, replicas, own, repinned } = this.#copies
     const remainingReplica = replicas.get(key)
@@ -108,7 +113,7 @@ export class CopyWriter {
       releasedNames.push(key + partialSuffix)
       if (isGroupKey(key)) releasedNames.push(key)
     }
-    const change = { edits: releasesOf(releasedNames), reason, subject: pinnedCidOf(pin) }
+    const change = { ...release, edits: releasesOf(releasedNames), subject: pinnedCidOf(pin) }
 
     const prefix = kind === 'own' ? ownPrefix : replicaPrefix
     const operations: TableOperation[] = [{ delete: prefix + key }]
@@ -128,7 +133,10 @@ export class CopyWriter {
   /** Applies `change` and adds an ungrouped pin's root. An existing root is not announced again. */
   keepPin(cid: CID, change: RootsChange): Promise<void> {
     const { roots, named } = this.#deps
-    return roots.has(cid) ? named.change(change) : roots.add(cid, change)
+
+    // Adding a root again ends the expiry that it had outside the cluster.
+    const isAsWanted = roots.has(cid) && !roots.expiryOf?.(cid)
+    return isAsWanted ? named.change(change) : roots.add(cid, change)
   }
 
   leavingCopy(key: string): GuardedCopy | undefined {

@@ -14,6 +14,7 @@ import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
+import type { Deferrable } from '../../../core/ports.ts'
 import { pausesDeletion } from '../../../core/release.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { counted, formatSize } from '../../../core/units.ts'
@@ -162,12 +163,12 @@ export class Holder extends WakeableWorker {
     void this.#reports.setIncomplete([replica])
   }
 
-  async release(replica: Replica, reason: Reason): Promise<void> {
+  async release(replica: Replica, reason: Reason, options?: Deferrable): Promise<void> {
     this.#rechecks.queued.delete(replica)
     if (this.isFailing(replica) && !this.stateOf(replica).isFull) this.#obstacles.noteHindered(replica.key)
     this.#states.abort(replica, 'the copy is not needed here any more')
 
-    await this.#deps.holdings.release(replica, reason)
+    await this.#deps.holdings.release(replica, reason, options)
     if (replica.wasHeld || replica.pin.group) this.#deps.room.noteReleased()
   }
 

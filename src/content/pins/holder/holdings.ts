@@ -11,7 +11,7 @@ import { encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { logged } from '../../../base/failures.ts'
-import type { Deferrable, PreparedRows } from '../../../core/ports.ts'
+import type { Deferrable, PreparedRows, Shareable } from '../../../core/ports.ts'
 import { type Reason, type RootEdit, type RootsChange, superseded } from '../../../core/roots.ts'
 import { rowsBelow } from '../../../core/rows.ts'
 import { SummarizedTable } from '../../../core/summary/summarized-table.ts'
@@ -24,6 +24,7 @@ import {
   groupPrefix,
   isGroupKey,
   mergePins,
+  ownPrefix,
   type Pin,
   pinKey,
   pinPrefix,
@@ -53,6 +54,12 @@ type HoldingsDeps = CopyIndexDeps &
     custody?: Custody
     locks?: Locks
   }
+
+interface WithRecord extends Pick<RootsChange, 'writer'> {
+  own: Pin
+  held: Pin | undefined
+  writeRecord: (commitWith: NonNullable<Shareable['commitWith']>) => Promise<void>
+}
 
 /** This row exists while all replicas are being checked for lost blocks. */
 const recheckRow = 'doubted'
@@ -215,7 +222,7 @@ export class Holdings extends CopyIndex {
   }
 
   /** Updates a replica with a newer value of its record. This value is published again if the record is ever lost. */
-  async noteRecord(replica: Replica, seen: Pin): Promise<void> {
+  async noteRecord(replica: Replica, seen: Pin, options: Deferrable = {}): Promise<void> {
     const { custody } = this.#deps
     const { key, pin: before } = replica
 
@@ -234,7 +241,7 @@ export class Holdings extends CopyIndex {
     if (custody?.tracks(key)) await custody.observe(key, pin)
 
     // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
-    if (hasChanged) await this.#writer.writeReplica(replica, () => !isBetweenRevisions(replica))
+    if (hasChanged) await this.#writer.writeReplica(replica, { ...options, isDue: () => !isBetweenRevisions(replica) })
   }
 
   /**
@@ -315,10 +322,10 @@ export class Holdings extends CopyIndex {
   }
 
   /** Releases a replica. The root of an ungrouped pin stays if there is an own copy too. */
-  async release(replica: Replica, reason: Reason): Promise<void> {
+  async release(replica: Replica, reason: Reason, options: Deferrable = {}): Promise<void> {
     if (!this.has(replica)) return
     this.remove(replica)
-    await this.#writer.release(guarded(replica), reason, () => this.add(replica))
+    await this.#writer.release(guarded(replica), { ...options, reason }, () => this.add(replica))
   }
 
   /**
@@ -341,13 +348,63 @@ export class Holdings extends CopyIndex {
     } catch (error) {
       if (table.get(pendingPrefix + id)) {
         await this.withdraw(pending).catch(logged(this.#deps.log, 'withdraw a failed pin request'))
-      } else if (this.own.get(key) === pin) {
-        // Nothing was written, so only memory has to be restored.
-        if (before) this.own.set(key, before)
-        else this.own.delete(key)
+      } else {
+        this.#restoreOwn(key, { failed: pin, before })
       }
       throw error
     }
+  }
+
+  /**
+   * Like `addOwn`, in one transaction with the pin's record, so that no request is pending. With `held`, the record's
+   * new value, it also stores a complete replica, whose blocks must be verified unless it is complete already.
+   */
+  async addWithRecord(key: string, cid: CID, { own, held, writer, writeRecord }: WithRecord): Promise<void> {
+    const before = this.ownPin(key)
+    const replica = held && { ...this.replicaOf(key, held), isHeld: true, wasHeld: true }
+    const operations = [ownRowOf(key, own), ...(replica ? [rowOf(replica)] : [])]
+
+    const keep = (copyRows: PreparedRows): Promise<void> =>
+      writeRecord((recordRows) => {
+        const rows = (): void => {
+          copyRows()
+          recordRows()
+        }
+        return this.#writer.keepPin(cid, { edits: [], rows, reason: superseded, writer })
+      })
+
+    this.touch(key)
+    this.own.set(key, own)
+
+    await this.#writer.turns.run(key, async () => {
+      try {
+        await this.#writer.writeWith(operations, keep)
+      } catch (error) {
+        // A write can fail after its commit, and its root must then not be left without a copy.
+        const stored = this.rows.get(ownPrefix + key)
+        const isCommitted = stored !== undefined && equals(stored, encodePin(own))
+        if (!isCommitted) this.#restoreOwn(key, { failed: own, before })
+        else if (replica) this.#noteHeld(replica)
+        throw error
+      }
+
+      if (replica) this.#noteHeld(replica)
+    })
+  }
+
+  /** Adds a replica whose row was just written, or updates the one that the key has. */
+  #noteHeld(replica: Replica): void {
+    const existing = this.replicas.get(replica.key)
+    if (existing) this.change(existing, { pin: replica.pin })
+    else this.add(replica)
+  }
+
+  /** Undoes in memory a change of an own copy that was not written, unless the copy has changed again. */
+  #restoreOwn(key: string, { failed, before }: { failed: Pin; before: Pin | undefined }): void {
+    if (this.own.get(key) !== failed) return
+
+    if (before) this.own.set(key, before)
+    else this.own.delete(key)
   }
 
   /** Copies the placement fields of a pin's record to its own copy. */
@@ -414,12 +471,14 @@ export class Holdings extends CopyIndex {
   }
 
   /** Releases an own copy. The root stays if there is a replica too. */
-  async removeOwn(key: string, reason: Reason): Promise<void> {
+  async removeOwn(key: string, reason: Reason, options: Deferrable = {}): Promise<void> {
     const pin = this.ownPin(key)
     if (!pin) return
     this.touch(key)
     this.own.delete(key)
-    await this.#writer.release({ kind: 'own', key, pin, isHeld: false }, reason, () => this.own.set(key, pin))
+    await this.#writer.release({ kind: 'own', key, pin, isHeld: false }, { ...options, reason }, () =>
+      this.own.set(key, pin),
+    )
   }
 
   /** Applies a record's locks to the last complete manifest. */
@@ -432,7 +491,7 @@ export class Holdings extends CopyIndex {
     await this.#deps.locks?.keep({ key, pin, root, isHeld: countsAgainstCapacity })
   }
 
-  protected override isBeingWritten(key: string): boolean {
+  override isBeingWritten(key: string): boolean {
     return this.#writer.turns.has(key) || this.interrupted(key).length > 0
   }
 }

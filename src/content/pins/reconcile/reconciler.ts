@@ -9,16 +9,18 @@
 // This worker also writes records for roots that have none, as after an import without a running peer.
 
 import type { Abortable } from '../../../base/abort.ts'
+import { sentenceOf } from '../../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import type { Deferrable } from '../../../core/ports.ts'
 import { pausesDeletion } from '../../../core/release.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { pinTimes } from '../limits.ts'
-import { cidOfKey, isGroupKey } from '../pin.ts'
+import { cidOfKey, isGroupKey, pinOf } from '../pin.ts'
 import { type Check, CheckQueue, checkAssumingNoRequest } from './check-queue.ts'
 import { askedAtMsOf, type Copies, CopyChecker } from './copy-checker.ts'
-import type { Release, Ruling } from './decide.ts'
+import { decide, type Release, type Ruling } from './decide.ts'
 import { DormantCopies } from './dormant-copies.ts'
 import { Handover, type HandoverDeps } from './handover.ts'
 import { Orphans } from './orphans.ts'
@@ -90,6 +92,31 @@ export class Reconciler extends WakeableWorker {
     const { holdings } = this.#deps
     for (const key of keys) if (holdings.hasCopy(key)) this.#queue.add(this.#checkOf(key))
     if (this.#queue.hasDue) this.wake()
+  }
+
+  /**
+   * Like `release`, for a record of which this machine is the sole owner, and which can therefore be read without a
+   * delay. The changes are deferred: after a crash, the record leads to them again.
+   */
+  async checkNow(key: string): Promise<void> {
+    const { holdings, records, self, log } = this.#deps
+    const check = this.#checkOf(key)
+    const copies = { self, replica: holdings.get(key), own: holdings.ownPin(key) }
+    const record = { ...records.stored!.peek(key), acks: 1, wanted: 1 }
+    const pin = pinOf(record)
+    const decision = decide(copies, record, { isReplicated: false, isRequestedAgain: false })
+
+    try {
+      if (decision.action === 'release' && pin?.pinRequests.length === 0)
+        return await this.#release(check, copies, decision, { kind: 'ended' }, { isDeferred: true })
+
+      if (decision.action === 'keep' && !decision.retries && pin && copies.replica)
+        return await holdings.noteRecord(copies.replica, pin, { isDeferred: true })
+    } catch (error) {
+      log.debug(`${key} was not compared with its record: ${sentenceOf(error)}`)
+    }
+
+    this.release([key])
   }
 
   /**
@@ -173,18 +200,24 @@ export class Reconciler extends WakeableWorker {
   }
 
   /** Each copy is released only if it has not been requested again since it was checked. */
-  async #release(check: Check, { replica, own }: Copies, release: Release, reason: Reason): Promise<void> {
+  async #release(
+    check: Check,
+    { replica, own }: Copies,
+    release: Release,
+    reason: Reason,
+    options?: Deferrable,
+  ): Promise<void> {
     const { holdings, holder, membership } = this.#deps
     const { key, askedAtMs } = check
     if (pausesDeletion(membership)) return this.#queue.retry(check)
 
     if (release.own && holdings.isOwn(key, own)) {
-      await holdings.removeOwn(key, reason)
+      await holdings.removeOwn(key, reason, options)
       this.#collectAfterRelease(key)
     }
 
     if (release.replica && replica && askedAtMsOf(this.#deps, replica) === askedAtMs) {
-      await holder.release(replica, reason)
+      await holder.release(replica, reason, options)
       this.#collectAfterRelease(key)
     }
   }

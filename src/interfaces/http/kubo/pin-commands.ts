@@ -1,7 +1,7 @@
 // The pin commands of Kubo's RPC. They operate on the cluster's pins, which are all recursive.
 import { CID } from 'multiformats/cid'
 import { NodeError } from '../../../peer/home/errors.ts'
-import { pinAt, pinPath, unpin, unpinReplaced } from '../../../peer/kubo/writes.ts'
+import { allPins, pinAt, pinPath, unpin, unpinReplaced } from '../../../peer/kubo/writes.ts'
 import { type Call, type Command, several } from './command.ts'
 import { insteadOfDirectPins } from './left-out.ts'
 
@@ -91,9 +91,9 @@ async function* listedPins(call: Call): AsyncGenerator<{ cid: CID; label?: strin
   }
   if (call.args.length > 0 || isDirect) return
 
-  for await (const { cid, alsoAs, label } of call.deps.peer.pinList({ signal: call.signal })) {
-    yield { cid: CID.parse(cid), label }
-    if (alsoAs) yield { cid: CID.parse(alsoAs), label }
+  for await (const { cid, alsoAs, label } of allPins(call)) {
+    yield { cid, label }
+    if (alsoAs) yield { cid: alsoAs, label }
   }
 }
 

@@ -15,7 +15,7 @@ import type { Roots } from '../../../content/pins/ports.ts'
 import type { PinOptions } from '../../../content/pins/types.ts'
 import type { Store } from '../../../content/store/open.ts'
 import { otherVersionOf } from '../../../core/cid.ts'
-import { superseded } from '../../../core/roots.ts'
+import { type Reason, type RootEdit, superseded } from '../../../core/roots.ts'
 import { clusterTables } from '../../home/tables.ts'
 import type { Components } from '../../node/assemble.ts'
 import { rootsOf } from '../../node/roots.ts'
@@ -27,11 +27,19 @@ interface LocalPinsDeps {
   components: Pick<Components, 'roots' | 'isAlone' | 'records'> | undefined
 }
 
+/** `edits` change other roots in the same transaction. */
+type Removal = Pick<RootEdit, 'isForNames' | 'ifExpiresMs'> & { edits?: RootEdit[] }
+
 /** Adds a root to the local store. When this peer next runs as a member, it turns the root into a cluster pin. */
 export async function pinLocally(
   pinning: LocalPinsDeps,
   cid: CID,
-  { writer, tag, ...labels }: Pick<PinOptions, 'writer' | 'label' | 'defaultLabel' | 'tag'>,
+  {
+    writer,
+    tag,
+    expiry,
+    ...labels
+  }: Pick<PinOptions, 'writer' | 'label' | 'defaultLabel' | 'tag'> & Pick<RootEdit, 'expiry'>,
 ): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
 
@@ -46,7 +54,7 @@ export async function pinLocally(
   // The rows are written in the same transaction as the root. No other root changes, so `edits` is empty.
   const change = { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true }
   const label = labels.label ?? (mayHaveLabel(pinning, cid) ? undefined : labels.defaultLabel)
-  await rootsIn(pinning).add(cid, { ...change, label, isForNames: isOfAnyName(tag) })
+  await rootsIn(pinning).add(cid, { ...change, label, expiry, isForNames: isOfAnyName(tag) })
 }
 
 /** The label of a cluster pin is in its record, which cannot be read without a running peer. */
@@ -59,13 +67,18 @@ function mayHaveLabel({ store, components }: LocalPinsDeps, cid: CID): boolean {
  * Removes a root from the local store, and returns whether it was there. If the root was kept for a cluster pin, a row
  * tells src/content/pins that it was unpinned here.
  */
-export function removeLocalRoot(pinning: LocalPinsDeps, cid: CID, { isForNames = false } = {}): Promise<boolean> {
+export function removeLocalRoot(
+  pinning: LocalPinsDeps,
+  cid: CID,
+  { edits = [], ...conditions }: Removal = {},
+): Promise<boolean> {
   const table = pinning.store.table(clusterTables.pins)
   const unpinned = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
   const rows = table.prepare(unpinned)
-  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows, isForNames } as const
+  const reason: Reason =
+    conditions.ifExpiresMs === undefined ? { kind: 'withdrawn', isVoluntary: true } : { kind: 'expired' }
 
-  return rootsIn(pinning).remove(cid, change)
+  return rootsIn(pinning).remove(cid, { ...conditions, edits, reason, rows })
 }
 
 /** For content that is pinned under both versions of its CID: unpins `cid`, and keeps the content under `kept`. */
@@ -73,7 +86,8 @@ export function unpinOneVersion(pinning: LocalPinsDeps, { cid, kept }: { cid: CI
   const rows = pinning.store.table(clusterTables.pins).prepare([{ delete: repinnedPrefix + cid.toString() }])
 
   // Both versions share one root. Adding it without `keepsOtherVersion` leaves it pinned only under `kept`.
-  return rootsIn(pinning).add(kept, { edits: [], reason: superseded, rows })
+  const roots = rootsIn(pinning)
+  return roots.add(kept, { edits: [], reason: superseded, rows, expiry: roots.expiryOf?.(kept) })
 }
 
 /** The other version of `cid`, if both are local pins. */

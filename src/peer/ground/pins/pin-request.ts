@@ -5,12 +5,14 @@ import { option } from '../../../advice/option.ts'
 import type { AddOptions, PinningOptions } from '../../../api/content.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { PinsError } from '../../../content/pins/errors.ts'
+import { expiryTagOf } from '../../../content/pins/name-tags.ts'
 import type { PinOptions } from '../../../content/pins/types.ts'
 import { limits } from '../../../core/limits.ts'
 import { lastName, parseRef } from '../../../core/ref.ts'
+import type { Expiry } from '../../../core/roots.ts'
 import { lastDateMs } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
-import { requireMember } from '../../node/membership.ts'
+import { isInOpenNetwork, requireMember } from '../../node/membership.ts'
 import type { PinningDeps } from './pinning-deps.ts'
 
 /** `defaultLabel` applies if `label` is absent, and never replaces the label of an existing pin. */
@@ -49,8 +51,8 @@ export function requireValidPinRequest(pinning: PinningDeps, request: PinRequest
     throw new NodeError('NO_PEER', advise`copies need a running peer: start one with '${commands.start()}'`)
 
   // A peer in the open network makes one copy, which is durable when the call returns.
-  const isOneCopy = (copies ?? 1) === 1 && (wait ?? 1) === 1 && expiresMs === undefined && !request.offload
-  if (!(isOneCopy && pinning.components.isAlone)) requireMember(pinning.components)
+  const isOneCopy = (copies ?? 1) === 1 && (wait ?? 1) === 1 && !request.offload
+  if (!(isOneCopy && isInOpenNetwork(pinning.components))) requireMember(pinning.components)
 }
 
 export function requireValidLabel(label: string | undefined): void {
@@ -95,6 +97,12 @@ export function labelsOf({ label, defaultLabel }: PinRequestOptions): Pick<PinOp
 /** Truncates a name to the longest label that a pin may have. The cut may split a character, which is then replaced. */
 function labelOf(name: string | undefined): string | undefined {
   return name?.toWellFormed().slice(0, limits.pinLabelCharactersMax).toWellFormed() || undefined
+}
+
+export function expiryOf({ expiresMs, expiresWith }: PinRequestOptions): Expiry | undefined {
+  if (expiresMs === undefined) return undefined
+
+  return { atMs: Math.round(expiresMs), tag: expiresWith === undefined ? undefined : expiryTagOf(expiresWith) }
 }
 
 export function isWaiting({ wait, offload }: PinRequestOptions): boolean {

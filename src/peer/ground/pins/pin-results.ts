@@ -12,12 +12,11 @@ import { holdersPossible, type PinningDeps } from './pinning-deps.ts'
 export function copiesAdded(info: PinInfo | undefined): Pick<Added, 'copies' | 'held' | 'note' | 'overruled'> {
   if (!info) return {}
 
-  const note = info.note === undefined ? {} : { note: info.note }
-  // A size of null marks a local pin, which has no copies in the cluster to report.
-  if (info.size === null) return note
+  const { copies, held, overruled, note } = info
+  const remarks = { ...(overruled && { overruled }), ...(note !== undefined && { note }) }
 
-  const { copies, held, overruled } = info
-  return { copies, held, ...(overruled && { overruled }), ...note }
+  // A size of null marks a local pin, which has no copies in the cluster to report.
+  return info.size === null ? remarks : { copies, held, ...remarks }
 }
 
 /**

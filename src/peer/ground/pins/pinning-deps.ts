@@ -1,6 +1,4 @@
-// What the operations on pins work with. On a member, a pin is a request to the whole cluster, which src/content/pins
-// replicates. On a hub, in an open network, or without a running peer, it is only a root in the local store.
-// `clusterPins` chooses between the two. A holder is a member that keeps a copy.
+// What the operations on pins work with (pinset.ts). A holder is a member that keeps a copy.
 import type { Clock } from '../../../base/clock.ts'
 import type { DagSizes } from '../../../content/files/read/dag-sizes.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
@@ -11,10 +9,10 @@ import type { Components } from '../../node/assemble.ts'
 import type { DamagedPins } from './damaged-pins.ts'
 
 export interface PinningDeps {
-  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole'>
+  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole' | 'lease' | 'writer'>
   sizes: DagSizes
   damagedPins: DamagedPins
-  components: Pick<Components, 'members' | 'isAlone' | 'records' | 'pins' | 'roots' | 'exchange'> | undefined
+  components: Components | undefined
   clock: Clock
   /** The default number of copies of a pin. */
   copies: number

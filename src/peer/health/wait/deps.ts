@@ -6,6 +6,7 @@ import type { Clock } from '../../../base/clock.ts'
 import type { ActivityDeps } from '../../../core/activities.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Operations } from '../../ground/in-flight.ts'
+import type { LocalRepair } from '../../ground/pins/local-repair.ts'
 import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import type { Config } from '../../home/config.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
@@ -18,6 +19,7 @@ export interface WaitDeps extends Pick<ActivityDeps, 'activities'> {
   operations: Operations
   mounts: () => Mounts
   pinning: () => PinningDeps
+  localRepair: Pick<LocalRepair, 'attempt'>
   config: () => Pick<Config, 'bootstrap'>
   findings: (options: Abortable) => Promise<FindingInfo[]>
 }

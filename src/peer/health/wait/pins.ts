@@ -5,8 +5,8 @@ import type { PinInfo } from '../../../api/pins.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
 import type { Membership } from '../../../core/ports.ts'
-import { listPins } from '../../ground/pins/pin-list.ts'
 import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
+import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { waitReasonsOf } from '../findings/views.ts'
 import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
 import { waitLimits } from './limits.ts'
@@ -47,7 +47,7 @@ export class PinWork {
     const unfinished = new Map<string, WaitReason[]>()
     this.count = 0
 
-    for await (const info of listPins(this.#pinning, { signal })) {
+    for await (const info of pinsetOf(this.#pinning).list({ signal })) {
       this.count++
       const reasons = this.#reasonsOf(info)
       if (reasons.length > 0) unfinished.set(info.cid, reasons)

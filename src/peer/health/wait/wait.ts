@@ -12,7 +12,10 @@ import { NodeError } from '../../home/errors.ts'
 import { requireMember } from '../../node/membership.ts'
 import { unsettled } from './checks.ts'
 import type { WaitDeps } from './deps.ts'
+import { LocalWait } from './local-wait.ts'
 import { WaitRun } from './wait-run.ts'
+
+type Run = Pick<WaitRun, 'run' | 'reasons'>
 
 /** The method throws UNSETTLED, FOLDER_UNKNOWN, NO_MEMBER and NO_PEER. */
 export function peerWait(deps: WaitDeps): Peer['wait'] {
@@ -35,25 +38,30 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   if (folder !== undefined && typeof folder !== 'string') throw new NodeError('REQUEST_INVALID', 'folder must be text')
 
   const { components } = deps.needOnline()
-  // A hub, or a peer of an open network, has no folders and no copies.
-  if (components.members.standing === 'none' && folder === undefined) return { folders: [], pins: 0 }
-  requireMember(components)
+  const isOutsideCluster = components.members.standing === 'none' && folder === undefined
+  if (!isOutsideCluster) requireMember(components)
 
   // Wake the idle membership and store workers. Leave the directory workers idle, since `wait` does its own scans.
   deps.activities?.members.note()
   deps.activities?.store.note()
 
-  return await runUntilTimeout(deps, { ...options, folder, timeoutMs })
+  const begin = (signal: AbortSignal): Run =>
+    isOutsideCluster ? new LocalWait(deps, signal) : new WaitRun(deps, signal, options.onProgress)
+  return await runUntilTimeout(deps, begin, { ...options, folder, timeoutMs })
 }
 
 /** On a timeout, throws UNSETTLED with the reasons that remain. */
-async function runUntilTimeout(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
+async function runUntilTimeout(
+  deps: WaitDeps,
+  begin: (signal: AbortSignal) => Run,
+  { folder, timeoutMs, ...options }: WaitOptions,
+): Promise<Settled> {
   const { signal: callerSignal = new AbortController().signal } = options
 
   // The run is created inside the deadline, whose signal it needs. It is kept here to report its reasons afterwards.
-  let currentRun: WaitRun | undefined
+  let currentRun: Run | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
-    currentRun = new WaitRun(deps, signal, options.onProgress)
+    currentRun = begin(signal)
     return currentRun.run(folder)
   }
 

@@ -12,8 +12,8 @@ import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { FingerprintSet, seededHash } from '../../../content/store/mark-sets.ts'
 import { type Block, keyOfBlock } from '../../../core/block.ts'
 import { requireRight } from '../../../core/rights.ts'
-import { listPins } from '../../ground/pins/pin-list.ts'
 import { holdersPossible } from '../../ground/pins/pinning-deps.ts'
+import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireRecords } from '../../node/membership.ts'
 import type { RpcDeps } from '../deps.ts'
@@ -96,15 +96,14 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
     ...(unpinnedBlocks !== undefined && { unpinnedBlocks }),
     lackingCopies,
     unserved,
-    notes: [...notesOn({ swarm, hasExpiry, isAlone, publishes }), ...notes],
+    notes: [...notesOn({ swarm, hasExpiry, publishes }), ...notes],
     complete: !dryRun && lackingCopies === 0 && unserved === 0 && left.every(({ kind }) => kind === 'expired'),
   }
 }
 
-function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; isAlone: boolean; publishes: boolean }): string[] {
+function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; publishes: boolean }): string[] {
   const notes: string[] = []
   if (facts.swarm !== 'public') notes.push(String(swarmWarning(facts.swarm)))
-  if (facts.hasExpiry && facts.isAlone) notes.push('pins do not expire in the open network')
   if (facts.hasExpiry && facts.publishes) notes.push('a pin that expires stays public until it is unpublished')
 
   return notes
@@ -145,8 +144,7 @@ function swarmWarning(swarm: Swarm): Sentence {
 async function existingPins({ pinning }: ImportDeps, options: Abortable): Promise<Map<string, ExistingPin>> {
   const existing = new Map<string, ExistingPin>()
 
-  for await (const { cid, alsoAs, forNames, label, copies, held, state, expires, size } of listPins(
-    pinning(),
+  for await (const { cid, alsoAs, forNames, label, copies, held, state, expires, size } of pinsetOf(pinning()).list(
     options,
   )) {
     // Such a pin ends with the next write of its name.

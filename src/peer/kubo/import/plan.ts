@@ -21,7 +21,7 @@ export interface PlanFacts extends Contents {
   clusterPins: readonly ClusterPin[]
   /** The pins that potluck has, by the exact text of their CID. */
   existing: ReadonlyMap<string, ExistingPin>
-  /** The members that can hold a copy. Undefined in the open network, whose pins have one copy and no expiry. */
+  /** The members that can hold a copy. Undefined in the open network, whose pins have one copy. */
   holders: number | undefined
   nowMs: number
 }
@@ -90,7 +90,8 @@ function withFileTree({ pins, filesRoot }: Contents): KuboPin[] {
 
 function wantedPin({ cid, label }: KuboPin, clusterPin: ClusterPin | undefined, { holders }: PlanFacts): WantedPin {
   const named = { cid, label: clusterPin?.label ?? label }
-  if (!clusterPin || holders === undefined) return named
+  if (!clusterPin) return named
+  if (holders === undefined) return { ...named, expiresMs: clusterPin.expiresMs }
 
   const copies = clusterPin.copies === 'everywhere' ? Math.max(holders, 1) : clusterPin.copies
   return { ...named, copies: copies && Math.min(copies, limits.copiesMax), expiresMs: clusterPin.expiresMs }

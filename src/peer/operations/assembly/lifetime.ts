@@ -34,14 +34,14 @@ export class Lifetime {
   }
 
   async goOnline(rpc: Rpc): Promise<void> {
-    const { lifecycle, replacements, namedPins, publicNames, publishing, tickets, mounts } = this.#parts
+    const { lifecycle, replacements, namedPins, localRepair, publicNames, publishing, tickets, mounts } = this.#parts
 
     await lifecycle.open()
     await lifecycle.finishJoin()
 
     this.#runWorkers()
-    for (const { pending } of [replacements, namedPins])
-      this.#scope.defer(lifecycle.follow((online) => pending.follow(online)))
+    for (const worker of [replacements.pending, namedPins.pending, localRepair])
+      this.#scope.defer(lifecycle.follow((online) => worker.follow(online)))
 
     await this.#scope.use(rpc).resume()
     publicNames.start(this.#scope)
@@ -72,6 +72,8 @@ export class Lifetime {
       bucketLifecycle,
       replacements.pending,
       namedPins.pending,
+      this.#parts.localExpiry,
+      this.#parts.localRepair,
       ...monitor.workers,
     ]
 

@@ -7,8 +7,10 @@ import { beforeSnapshot } from '../../findings/barrier.ts'
 import { Operations } from '../../ground/in-flight.ts'
 import { peerState } from '../../ground/peer-state.ts'
 import { DamagedPins } from '../../ground/pins/damaged-pins.ts'
-import { listPins } from '../../ground/pins/pin-list.ts'
+import { LocalExpiry } from '../../ground/pins/local-expiry.ts'
+import { LocalRepair } from '../../ground/pins/local-repair.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
+import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { type PendingReleases, releaseInheritor } from '../../ground/pins/replace/handover.ts'
 import { findingInfos } from '../../health/findings/verdict.ts'
 import { Monitor } from '../../health/problems/monitor.ts'
@@ -28,6 +30,8 @@ export interface PeerParts extends PeerBase, ContentParts, FolderParts, SharingP
   lifecycle: OnlineLifecycle
   overview: Overview
   wait: Peer['wait']
+  localRepair: LocalRepair
+  localExpiry: LocalExpiry
   /** Issues sign-in links to the web page. The HTTP server stores its addresses here. */
   page: PageLinks
   startedMs: number
@@ -55,16 +59,24 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
     { ...content, ...folders, monitor },
     () => overview,
   )
-  damagedPins.onChecked = () => monitor.wake()
+
+  const localRepair = new LocalRepair({ store, damagedPins, online: state.online, clock, log })
+  const localExpiry = new LocalExpiry(state)
+  store.pins.expiries.onAdded = () => localExpiry.wake()
+  damagedPins.onChecked = () => {
+    monitor.wake()
+    localRepair.wake()
+  }
 
   const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads, mounts })
 
   const overview: Overview = assembleOverview(base, { mounts, monitor, publishing: sharing.publishing })
-  const wait = assembleWait(base, { mounts, findings })
+  const wait = assembleWait(base, { mounts, findings, localRepair })
   const startedMs = clock.monotonicMs()
   const page = new PageLinks({ clock, random })
 
-  return { ...base, ...content, ...folders, ...sharing, monitor, lifecycle, overview, wait, page, startedMs }
+  const own = { monitor, lifecycle, overview, wait, page, localRepair, localExpiry, startedMs }
+  return { ...base, ...content, ...folders, ...sharing, ...own }
 }
 
 function assembleMonitor(
@@ -136,7 +148,7 @@ function assembleOverview(
     online,
     needOnline,
     mounts: () => mounts,
-    pins: (options) => listPins(pinning(), options),
+    pins: (options) => pinsetOf(pinning()).list(options),
     pinning,
     isPublished: (root, signal) => publishing.isPublished(root, signal),
     safety: (options) => monitor.safety(needOnline(), options),
@@ -146,7 +158,7 @@ function assembleOverview(
 
 function assembleWait(
   { ports, state, operations, activities }: PeerBase,
-  { mounts, findings }: Pick<PeerParts, 'mounts'> & Pick<WaitDeps, 'findings'>,
+  { mounts, findings, localRepair }: Pick<PeerParts, 'mounts' | 'localRepair'> & Pick<WaitDeps, 'findings'>,
 ): Peer['wait'] {
   const { config, needOnline, needFolders, pinning } = state
 
@@ -158,6 +170,7 @@ function assembleWait(
     pinning,
     mounts: () => mounts,
     findings,
+    localRepair,
     activities,
     clock: ports.clock,
   })

@@ -5,7 +5,7 @@ import type { PinInfo, PreviewInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
-import { pinStatus } from '../../ground/pins/pin-list.ts'
+import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { rootOf } from '../../ground/reading/content.ts'
 import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
@@ -79,7 +79,7 @@ function statusOfPin(deps: Deps, ref: string, options: Abortable): Promise<PinIn
 
     // Both may wait for a silent member, so they run together.
     const [status, announcement] = await Promise.allSettled([
-      pinStatus(pinning, cid, { signal }),
+      pinsetOf(pinning).status(cid, { signal }),
       announcementOf(deps, { cid, root }, signal),
     ])
     signal.throwIfAborted()
@@ -98,7 +98,7 @@ function statusOfPin(deps: Deps, ref: string, options: Abortable): Promise<PinIn
       })
     }
 
-    const { label: _label, alsoAs: _alsoAs, ...enclosing } = await pinStatus(pinning, root, { signal })
+    const { label: _label, alsoAs: _alsoAs, ...enclosing } = await pinsetOf(pinning).status(root, { signal })
     return { ...enclosing, cid: cid.toString(), within: enclosing.cid, announced }
   })
 }

@@ -3,11 +3,10 @@ import { CID } from 'multiformats/cid'
 import type { ContentPage, ContentRow } from '../../../api/overview.ts'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import { Breaks } from '../../../base/breaks.ts'
 import { declaredDagBytes } from '../../../content/files/unixfs/links.ts'
 import { codecs } from '../../../core/block.ts'
-import { pinStatus } from '../../ground/pins/pin-list.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
+import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { takeFirst } from './gathering.ts'
 import type { OverviewDeps } from './overview-deps.ts'
 import { wordMatcher } from './search.ts'
@@ -21,7 +20,9 @@ interface ContentQuery {
 }
 
 export async function contentPage(deps: OverviewDeps, query: ContentQuery): Promise<ContentPage> {
-  const { most, signal } = query
+  const { words, after, most, signal } = query
+  const hasWords = wordMatcher(words)
+  const isMatch = (cid: string, label = ''): boolean => words.trim() === '' || hasWords(`${label} ${cid}`)
 
   let isPartial = false
   const onIncomplete = (): void => {
@@ -29,38 +30,14 @@ export async function contentPage(deps: OverviewDeps, query: ContentQuery): Prom
   }
 
   // One more pin than the page holds shows whether another page follows.
-  const found = await Array.fromAsync(takeFirst(most + 1, matchingPins(deps, query, onIncomplete)))
+  const matching = pinsetOf(deps.pinning()).search({ after, isMatch, onIncomplete, signal })
+  const found = await Array.fromAsync(takeFirst(most + 1, matching))
   const pins = await Promise.all(found.slice(0, most).map((info) => rowOf(deps, info, signal)))
 
   const page: ContentPage = { pins }
   if (found.length > most) page.next = pins.at(-1)!.cid
   if (isPartial) page.partial = true
   return page
-}
-
-async function* matchingPins(
-  deps: OverviewDeps,
-  { words, after, signal }: ContentQuery,
-  onIncomplete: () => void,
-): AsyncGenerator<PinInfo> {
-  const pinning = deps.pinning()
-  const hasWords = wordMatcher(words)
-  const isMatch = (cid: string, label = ''): boolean => words.trim() === '' || hasWords(`${label} ${cid}`)
-
-  const cluster = clusterPins(pinning)
-  if (cluster) {
-    yield* cluster.list({ after, where: ({ cid, label }) => isMatch(cid, label?.name), onIncomplete, signal })
-    return
-  }
-
-  const { pins } = deps.store
-  const breaks = new Breaks(deps.clock)
-  for (const { cid } of pins.list({ after })) {
-    await breaks.due({ signal })
-
-    // The pin may have ended since it was listed.
-    if (isMatch(cid.toString(), pins.labelOf(cid)) && pins.get(cid)) yield await pinStatus(pinning, cid, { signal })
-  }
 }
 
 async function rowOf(deps: OverviewDeps, info: PinInfo, signal: AbortSignal): Promise<ContentRow> {

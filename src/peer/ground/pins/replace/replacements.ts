@@ -6,16 +6,14 @@ import { CID } from 'multiformats/cid'
 import { option } from '../../../../advice/option.ts'
 import type { Abortable } from '../../../../base/abort.ts'
 import { advise } from '../../../../base/suggestions.ts'
-import { isOfAnyName, nameLabelPrefix } from '../../../../content/pins/name-tags.ts'
+import { nameLabelPrefix } from '../../../../content/pins/name-tags.ts'
 import { parseCid } from '../../../../core/cid.ts'
 import { counted } from '../../../../core/units.ts'
 import { NodeError } from '../../../home/errors.ts'
 import type { KeyOptions } from '../../reading/reading.ts'
-import { localLabelOf } from '../local-labels.ts'
 import { withNote } from '../pin-notes.ts'
 import type { PinRequestOptions } from '../pin-request.ts'
-import { clusterPins } from '../pinning-deps.ts'
-import { unpinContent } from '../unpin.ts'
+import { pinsetOf } from '../pinset.ts'
 import { type Replacement, replacementRows } from './jobs.ts'
 import { type Obstacle, obstacleOf, Retries } from './retries.ts'
 import {
@@ -31,14 +29,6 @@ import {
 type ReplaceOptions = PinRequestOptions & KeyOptions & Abortable
 
 type Pinned = { cid: string; note?: string | undefined }
-
-interface Requests {
-  /** The requests that a replacement may end. A name ends its own. */
-  ids: string[]
-  isKeptByName: boolean
-  copies: number
-  label?: string | undefined
-}
 
 export class PinReplacements {
   readonly pending: Retries<Replacement>
@@ -83,7 +73,12 @@ export class PinReplacements {
 
     // Read the old pin's requests before pinning. Any later request cancels the replacement, so two calls that replace
     // each other's pins cannot end both.
-    const { ids: requests, isKeptByName, copies, label } = await this.#requestsOf(old, { signal })
+    const {
+      ids: requests,
+      isKeptByName,
+      copies,
+      label,
+    } = await pinsetOf(this.#deps.pinning()).requestsOf(old, { signal })
     const inheritsCopies = options.copies === undefined && copies > this.#deps.pinning().copies
     const inheritedLabel = isKeptByName && label?.startsWith(nameLabelPrefix) ? undefined : label
     const pinOptions = {
@@ -116,7 +111,7 @@ export class PinReplacements {
   /** Ends the old pin, or returns why it has to stay. Undefined also if there is nothing left to replace. */
   async #attempt(replacement: Replacement, options: Abortable): Promise<Obstacle | undefined> {
     const { requests, isByKey } = replacement
-    const pinning = this.#deps.pinning()
+    const pinset = pinsetOf(this.#deps.pinning())
     const cid = CID.parse(replacement.old)
 
     const successor = await statusIfPinned(this.#deps, CID.parse(replacement.successor), options)
@@ -133,23 +128,13 @@ export class PinReplacements {
 
     await this.#passOn(replacement)
 
-    const pins = clusterPins(pinning)
-    if (!pins) {
-      // Keep a local pin that was pinned again after the replacement began.
-      const { ids } = await this.#requestsOf(cid, options)
-      const isSamePin = ids.some((id) => requests.includes(id))
-      if (isSamePin) await unpinContent(pinning, cid, options)
-
-      return undefined
-    }
-
     // A caller with an access key (`isByKey`) lacks an admin's rights. Its unpin counts as automatic, so the holders
     // still keep the content for a while, as their safeguard against forged removals.
-    const isFinal = decision === 'end'
-    if (await pins.unpin(cid, { ...options, isFinal, isAutomatic: isByKey, expected: requests })) return undefined
+    const removal = { ...options, now: decision === 'end', isAutomatic: isByKey }
+    if (await pinset.unpinExpected(cid, requests, removal)) return undefined
 
     // The pin has a request that was not expected. One of a name only delays the replacement.
-    const { isKeptByName } = await this.#requestsOf(cid, options)
+    const { isKeptByName } = await pinset.requestsOf(cid, options)
     return isKeptByName ? 'a name keeps it' : undefined
   }
 
@@ -164,20 +149,5 @@ export class PinReplacements {
       await this.pending.postpone({ ...replacement, successor, isOffloaded, isContained })
       await this.pending.remove(replacement)
     }
-  }
-
-  async #requestsOf(cid: CID, options: Abortable): Promise<Requests> {
-    const pins = clusterPins(this.#deps.pinning())
-    if (pins) {
-      const { ids, copies, label } = await pins.requestsOf(cid, options)
-      return { ids: ids.filter((id) => !isOfAnyName(id)), isKeptByName: ids.some(isOfAnyName), copies, label }
-    }
-
-    // A local pin has no requests. The time at which it was added stands in for one: pinning it again changes that too.
-    const localPins = this.#deps.store.pins
-    const pin = localPins.get(cid)
-    const ids = pin && !pin.isForNames ? [pin.addedMs.toString()] : []
-    const { label } = localLabelOf(localPins, this.#deps.needOnline().components, cid)
-    return { ids, isKeptByName: pin?.isForNames === true, copies: 0, label }
   }
 }

@@ -12,8 +12,8 @@ import { may } from '../../../../core/rights.ts'
 import { nameAt } from '../../../node/named-content.ts'
 import type { Online, OnlineDeps } from '../../../node/online.ts'
 import { operationTimes } from '../../limits.ts'
-import { pinStatus } from '../pin-list.ts'
 import { clusterPins, holdersPossible, type PinningDeps } from '../pinning-deps.ts'
+import { pinsetOf } from '../pinset.ts'
 import { copiesNeeded, decideReplacement } from './decide.ts'
 import type { Obstacle } from './retries.ts'
 
@@ -111,7 +111,7 @@ export async function isKnownToContain(
 /** Undefined if the content is not pinned. */
 export async function statusIfPinned(deps: SuccessorDeps, cid: CID, options: Abortable): Promise<PinInfo | undefined> {
   try {
-    return await pinStatus(deps.pinning(), cid, options)
+    return await pinsetOf(deps.pinning()).status(cid, options)
   } catch (error) {
     if (codeOf(error) === 'NOT_PINNED') return undefined
     throw error

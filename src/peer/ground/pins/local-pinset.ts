@@ -1,0 +1,161 @@
+// Pins that are only roots in the local store. They have one copy and no trash. local-pins.ts changes the roots,
+// local-expiry.ts ends them, and local-repair.ts fetches what they have lost.
+import type { CID } from 'multiformats/cid'
+import type { PinInfo } from '../../../api/pins.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import { Breaks } from '../../../base/breaks.ts'
+import type { BriefPin } from '../../../content/pins/types.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
+import { timeOf } from '../../../core/units.ts'
+import { nameLookup } from '../../node/named-content.ts'
+import { type DamagedPin, repairAdvice } from './damaged-pins.ts'
+import { awaitedName } from './local-expiry.ts'
+import { localLabelOf } from './local-labels.ts'
+import { otherLocalVersion, pinLocally, removeLocalRoot, rootsIn, unpinOneVersion } from './local-pins.ts'
+import { noClusterCopies, notPinned, notRemoved, stillPinned, unpinnedInfo } from './pin-info.ts'
+import { overruledNote, withNote } from './pin-notes.ts'
+import { expiryOf, labelsOf, type PinRequestOptions } from './pin-request.ts'
+import type { PinningDeps } from './pinning-deps.ts'
+import type { PinSearch, Pinset, Requests, StoredDag } from './pinset-types.ts'
+
+export class LocalPinset implements Pinset {
+  readonly needsSize = false
+  readonly #pinning: PinningDeps
+
+  constructor(pinning: PinningDeps) {
+    this.#pinning = pinning
+  }
+
+  async pin(cid: CID, request: PinRequestOptions, { writer, tag }: StoredDag): Promise<PinInfo> {
+    const expiry = expiryOf(request)
+    await pinLocally(this.#pinning, cid, { writer, tag, expiry, ...labelsOf(request) })
+
+    const info = this.#infoOf(cid, undefined)
+    const members = this.#pinning.components?.members
+    if (members?.standing === 'forgotten') return withNote(info, `only this machine keeps it: ${members.status()}`)
+    if (!expiry || info.expires === timeOf(expiry.atMs)) return info
+
+    const overruled: PinInfo = { ...info, overruled: ['expiry'] }
+    return withNote(overruled, overruledNote(request, overruled))
+  }
+
+  async unpin(cid: CID): Promise<PinInfo> {
+    const info = { ...unpinnedInfo(cid.toString()), final: true }
+
+    const otherVersion = otherLocalVersion(this.#pinning, cid)
+    if (otherVersion) {
+      await unpinOneVersion(this.#pinning, { cid, kept: otherVersion })
+      return { ...info, ...stillPinned(otherVersion.toString()) }
+    }
+
+    const wasPinned = await removeLocalRoot(this.#pinning, cid)
+    if (!wasPinned) throw notPinned(cid)
+
+    return info
+  }
+
+  async unpinExpected(cid: CID, expected: readonly string[]): Promise<boolean> {
+    const { ids } = await this.requestsOf(cid)
+    const isSamePin = ids.some((id) => expected.includes(id))
+    if (isSamePin) await this.unpin(cid)
+
+    return isSamePin
+  }
+
+  async restore(cid: CID): Promise<never> {
+    throw notRemoved(cid)
+  }
+
+  async status(cid: CID, options: Abortable): Promise<PinInfo> {
+    if (!rootsIn(this.#pinning).has(cid)) throw notPinned(cid)
+
+    return await this.describe(cid, options)
+  }
+
+  /** The time at which a pin was added stands in for its request: pinning it again changes that too. */
+  async requestsOf(cid: CID): Promise<Requests> {
+    const { store, components } = this.#pinning
+    const pin = store.pins.get(cid)
+    const ids = pin && !pin.isForNames ? [pin.addedMs.toString()] : []
+    const { label } = localLabelOf(store.pins, components, cid)
+    return { ids, isKeptByName: pin?.isForNames === true, copies: 0, label }
+  }
+
+  async *list({ removed, signal }: Abortable & { removed?: boolean | undefined }): AsyncGenerator<PinInfo> {
+    if (removed) return
+
+    // One check of all pins walks the DAGs that they share only once.
+    await this.#pinning.damagedPins.all({ signal })
+    for await (const cid of this.#roots({ signal })) yield await this.describe(cid, { signal })
+  }
+
+  async *listBriefly(options: Abortable): AsyncGenerator<BriefPin> {
+    for await (const cid of this.#roots(options)) yield this.describeBriefly(cid)
+  }
+
+  async *search({ after, isMatch, signal }: PinSearch): AsyncGenerator<PinInfo> {
+    const { pins } = this.#pinning.store
+
+    for await (const cid of this.#roots({ after, signal })) {
+      if (isMatch(cid.toString(), pins.labelOf(cid))) yield await this.describe(cid, { signal })
+    }
+  }
+
+  async findDamaged(options: Abortable): Promise<DamagedPin[]> {
+    // Check even without a known loss: a release before 0.7.0 may have forgotten it.
+    await this.#pinning.damagedPins.suspect()
+    return await this.#pinning.damagedPins.all(options)
+  }
+
+  /** The status of a root that exists. */
+  async describe(cid: CID, options: Abortable): Promise<PinInfo> {
+    const { damagedPins, components } = this.#pinning
+    const info = this.#infoOf(cid, await damagedPins.missingFrom(cid, options))
+
+    const expiry = rootsIn(this.#pinning).expiryOf?.(cid)
+    if (!expiry || !components) return info
+
+    const namesAt = acceptPartial(await nameLookup(components)([cid], options))
+    const waitsFor = awaitedName(expiry, namesAt(cid))
+    return waitsFor === undefined ? info : { ...info, waitsFor }
+  }
+
+  describeBriefly(cid: CID): BriefPin {
+    const { store, components } = this.#pinning
+    const { label } = localLabelOf(store.pins, components, cid)
+    return { cid, alsoAs: otherLocalVersion(this.#pinning, cid), label }
+  }
+
+  async *#roots({ after, signal }: Abortable & { after?: CID | undefined }): AsyncGenerator<CID> {
+    const { store, clock } = this.#pinning
+    const breaks = new Breaks(clock)
+
+    for (const { cid } of store.pins.list({ after })) {
+      await breaks.due({ signal })
+
+      // The pin may have ended since it was listed.
+      if (rootsIn(this.#pinning).has(cid)) yield cid
+    }
+  }
+
+  /** `missing` is a block that the pin lacks. */
+  #infoOf(cid: CID, missing: CID | undefined): PinInfo {
+    const { store, components } = this.#pinning
+    const otherVersion = otherLocalVersion(this.#pinning, cid)
+    const expiry = rootsIn(this.#pinning).expiryOf?.(cid)
+
+    return {
+      ...noClusterCopies,
+      cid: cid.toString(),
+      ...(otherVersion && { alsoAs: otherVersion.toString() }),
+      ...localLabelOf(store.pins, components, cid),
+      ...(store.pins.get(cid)?.isForNames && { forNames: true }),
+      ...(expiry && { expires: timeOf(expiry.atMs) }),
+      copies: 1,
+      held: missing ? 0 : 1,
+      holders: !missing && components ? [components.members.self] : [],
+      state: missing ? 'incomplete' : 'held',
+      ...(missing && { why: `block ${missing} is missing; ${repairAdvice(cid)}` }),
+    }
+  }
+}
