@@ -5,7 +5,7 @@
 import { MiB } from '../../base/quantities.ts'
 
 export const pinLimits = {
-  /** Entries in the cache of CIDs that have been validated in pin records: about 100 KB. */
+  /** Entries in the cache of CIDs that have been validated in pin records: under 1 MB. */
   cidsKnown: 1_024,
   /** Entries in the cache of parsed kinds of pins (summary.ts). 32 members can form 4,960 sets of three holders. */
   kindsKnown: 8_192,

@@ -8,7 +8,7 @@ import { pinLimits } from './limits.ts'
 
 /** Caches for decoding: records are read often, and the same peer IDs and CIDs recur in very many of them. */
 const peers = new Lru<PeerId, PeerId>(limits.membersMax)
-const cids = new Lru<string, true>(pinLimits.cidsKnown)
+const cids = new Lru<string, CID>(pinLimits.cidsKnown)
 
 /** Interns peer IDs, so that all pins that name a member share one string. */
 export const peer: Shape<PeerId> = {
@@ -23,16 +23,24 @@ export const peer: Shape<PeerId> = {
   },
 }
 
+/** Like `CID.parse`, and free for the CID of a pin that was just decoded. */
+export function parsedCid(text: string): CID {
+  const known = cids.peek(text)
+  if (known) return known
+
+  const cid = CID.parse(text)
+  cids.set(text, cid)
+  return cid
+}
+
 const cidText = text('CID', limits.cidCharactersMax)
 export const cid: Shape<string> = {
   pack: cidText.pack,
   read(value, refuse) {
     const text = cidText.read(value, refuse)
-    if (cids.peek(text)) return text
 
     try {
-      CID.parse(text)
-      cids.set(text, true)
+      parsedCid(text)
       return text
     } catch {
       throw refuse('a bad CID')

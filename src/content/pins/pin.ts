@@ -27,7 +27,7 @@ import { PinsError } from './errors.ts'
 import { compareRevisions, type Group, group, groupSet, laterSet, mergeGroups } from './groups/record.ts'
 import { pinLimits } from './limits.ts'
 import { commonProofs, mergeLabels, mergeSeries, newestOf, uniqueById } from './merge-fields.ts'
-import { cid, copies, peer } from './pin-fields.ts'
+import { cid, copies, parsedCid, peer } from './pin-fields.ts'
 import type { PinRecord, Series } from './ports.ts'
 
 export const cutLabel = (name: string): string => name.slice(0, limits.pinLabelCharactersMax).toWellFormed()
@@ -202,7 +202,7 @@ export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   if (isGroupKey(key) !== isGroup(pin)) throw invalid('the wrong kind of record')
   if (isGroup(pin)) return pin
 
-  const matchesKey = pinPrefix + pin.cid === key || pinKey(CID.parse(pin.cid)) === key
+  const matchesKey = pinPrefix + pin.cid === key || pinKey(parsedCid(pin.cid)) === key
   if (!matchesKey) throw invalid('a CID that does not match its key')
 
   return pin

@@ -61,7 +61,13 @@ export async function listRecords(
   const askForPage = async (peer: PeerId): Promise<Page> => {
     const page = expect(await deps.peers.ask(peer, request, callOptions), 'records')
     const { epoch, isNew = false, isReceiving = false } = page
-    return { ...checkedPage(deps, page, { prefix, after }), peer, epoch, isNew, isReceiving }
+    return {
+      ...checkedPage(deps, page, { prefix, after, isOwn: peer === deps.membership.self }),
+      peer,
+      epoch,
+      isNew,
+      isReceiving,
+    }
   }
   const { answers: pages, unreached, isSteady } = await surveyHolders(deps, askForPage)
   signal?.throwIfAborted()
@@ -187,14 +193,16 @@ function newestFirst(a: Write, b: Write): number {
 function checkedPage(
   deps: ListingDeps,
   { records, more }: { records: readonly Carried[]; more: boolean },
-  { prefix, after }: { prefix: string; after: string },
+  { prefix, after, isOwn }: { prefix: string; after: string; isOwn: boolean },
 ): Pick<Page, 'records' | 'more'> {
   const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
   // Also reject an empty page that announces more, or the same page would be requested forever.
   const isStuck = more && records.length === 0
   if (isStuck || !records.every(isAsked)) throw invalid('a page of records that does not match the request')
 
-  return { records: records.map(([key, bytes]) => [key, checkedSet(deps, key, bytes)]), more }
+  // This peer's own records were verified when they were stored.
+  const setOf = isOwn ? decodeSet : (key: string, bytes: Uint8Array) => checkedSet(deps, key, bytes)
+  return { records: records.map(([key, bytes]) => [key, setOf(key, bytes)]), more }
 }
 
 function checkedSet({ verifier, replica }: ListingDeps, key: string, bytes: Uint8Array): SiblingSet {

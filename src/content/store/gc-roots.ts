@@ -24,6 +24,12 @@ export interface Root extends Omit<Pin, 'addedMs'> {
   isNamed: boolean
 }
 
+interface ListOptions {
+  after?: CID | undefined
+  /** Leaves out pins by the bytes of their CIDv1, without decoding them. */
+  except?: (cid: Uint8Array) => boolean
+}
+
 /** How long a name may take to be set once its content is pinned. */
 const namingMs = 60_000
 
@@ -86,19 +92,23 @@ export class GcRoots extends NamedRoots {
   }
 
   /** All pins, ordered by codec and multihash. Pins may be added or removed during the iteration. */
-  *list({ after }: { after?: CID | undefined } = {}): Generator<Pin> {
+  *list({ after, except }: ListOptions = {}): Generator<Pin> {
     const limit = limits.rowsPerSlice
     let start: Uint8Array = after ? keyOf(after) : firstPinKey
     let exclusiveStart = after !== undefined
 
     // Read in slices, so that no transaction stays open while the caller waits.
     for (;;) {
-      const rows = this.#catalog.pins.getRange({ start, exclusiveStart, limit })
-      const pins = Array.from(rows, ({ value }) => parsePin(value))
-      yield* pins
-      if (pins.length < limit) return
+      const pins: Pin[] = []
+      let rowCount = 0
+      for (const { key, value } of this.#catalog.pins.getRange({ start, exclusiveStart, limit })) {
+        if (!except?.(key)) pins.push(parsePin(value))
+        if (++rowCount === limit) start = Uint8Array.from(key)
+      }
 
-      start = keyOf(pins.at(-1)!.cid)
+      yield* pins
+      if (rowCount < limit) return
+
       exclusiveStart = true
     }
   }

@@ -63,7 +63,11 @@ function pinning({ standing = 'member', others = 3 }: { standing?: string; other
   const store = Object.assign(blocks, {
     sizeOf: () => undefined,
     table: () => new MemoryTable(),
-    pins: { list: () => [...roots.list()].map((cid) => ({ cid, addedMs: 0 })), get: () => undefined },
+    pins: {
+      list: ({ except } = {}) =>
+        [...roots.list()].filter((cid) => !except?.(cid.toV1().bytes)).map((cid) => ({ cid, addedMs: 0 })),
+      get: () => undefined,
+    },
   }) as unknown as PinningDeps['store']
   const damagedPins = { all: async () => [], missingFrom: async (root) => (blocks.has(root) ? undefined : root) }
   return { store, damagedPins, clock, sizes: new DagSizes(), copies: 3, components: { members, pins: fakePins, roots } }

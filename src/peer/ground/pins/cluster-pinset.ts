@@ -126,9 +126,7 @@ export class ClusterPinset implements Pinset {
       yield pin
     }
 
-    for (const { cid, addedMs } of store.pins.list()) {
-      if (listedCids.has(cid.toV1().bytes)) continue
-
+    for (const { cid, addedMs } of store.pins.list({ except: (cid) => listedCids.has(cid) })) {
       // The listing may have missed the record of a root that was added meanwhile.
       const isAddedMeanwhile = addedMs > begunMs && addedMs <= clock.nowMs()
       if (isAddedMeanwhile) continue
