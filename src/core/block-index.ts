@@ -11,13 +11,16 @@ const wordsPerSlot = 3
 
 export class BlockIndex {
   readonly #seeds: readonly [number, number]
+  readonly #isByCodec: boolean
   #slots = new Int32Array(initialSlots * wordsPerSlot)
   /** The two halves of the fingerprint that `#fingerprint` computed last. */
   #high = 0
   #low = 0
   size = 0
 
-  constructor(random: Random) {
+  /** With `isByCodec`, the same bytes under two codecs are two entries, as they can have different links. */
+  constructor(random: Random, { isByCodec = false } = {}) {
+    this.#isByCodec = isByCodec
     const seed = (): number => Math.floor(random.unit() * 2 ** 32) | 0
     this.#seeds = [seed(), seed()]
   }
@@ -71,8 +74,10 @@ export class BlockIndex {
   }
 
   /** Leaves the result in `#high` and `#low`, so that a lookup allocates nothing. */
-  #fingerprint({ multihash: { bytes } }: CID): void {
+  #fingerprint({ code, multihash: { bytes } }: CID): void {
     let [high, low] = this.#seeds
+    if (this.#isByCodec) low ^= code
+
     for (const byte of bytes) {
       high = Math.imul(high ^ byte, 0x9e3779b1)
       high ^= high >>> 15

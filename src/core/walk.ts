@@ -37,7 +37,7 @@ export type Visit = (cid: CID, kind: Kind | 'unreadable') => Promise<void> | und
 export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, options: WalkOptions = {}): Promise<void> {
   const { base, fetch, skips, signal } = options
   const breaks = new Breaks(deps.clock)
-  const seen = new BlockIndex(deps.random)
+  const seen = nodeIndex(deps)
   if (base) await markShared(deps, { base, root, seen, breaks, signal })
 
   const stack: CID[] = []
@@ -124,7 +124,7 @@ async function markShared(deps: WalkDeps, options: Pacing & { base: CID; root: C
   let baseLevel = [base]
   let rootLevel = [root]
   while (baseLevel.length > 0 && rootLevel.length > 0) {
-    const inRootLevel = new BlockIndex(deps.random)
+    const inRootLevel = nodeIndex(deps)
     for (const cid of rootLevel) inRootLevel.set(cid)
     const onlyInBase = baseLevel.filter((cid) => !inRootLevel.has(cid) && !seen.has(cid))
 
@@ -137,6 +137,10 @@ async function markShared(deps: WalkDeps, options: Pacing & { base: CID; root: C
   }
 }
 
+function nodeIndex({ random }: WalkDeps): BlockIndex {
+  return new BlockIndex(random, { isByCodec: true })
+}
+
 /** Lets a long walk pause for other work, and be cancelled. */
 interface Pacing extends Abortable {
   breaks: Breaks
@@ -144,7 +148,7 @@ interface Pacing extends Abortable {
 
 /** The distinct nodes to which the nodes of one level link. */
 async function childNodesOf(deps: WalkDeps, level: readonly CID[], { breaks, signal }: Pacing): Promise<CID[]> {
-  const collected = new BlockIndex(deps.random)
+  const collected = nodeIndex(deps)
   const nodes: CID[] = []
 
   for (const cid of level) {

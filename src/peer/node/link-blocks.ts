@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { type CountingLog, logged } from '../../base/failures.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { LinksOf, Table } from '../../core/ports.ts'
-import { isLeaf } from '../../core/walk.ts'
+import { isLeaf, keyOfNode } from '../../core/walk.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
 import { NodeError } from '../home/errors.ts'
 
@@ -159,9 +159,9 @@ export class LinkBlocks {
     for (let cid = toVisit.pop(); cid; cid = toVisit.pop()) {
       signal?.throwIfAborted()
       yield cid
-      if (isLeaf(store, cid) || visited.has(keyOf(cid))) continue
+      if (isLeaf(store, cid) || visited.has(keyOfNode(cid))) continue
 
-      visited.add(keyOf(cid))
+      visited.add(keyOfNode(cid))
       const block = await store.get(cid).catch(logged(log, 'read a block of a link or pin', signal))
       for (const link of block ? linksOf(block) : []) toVisit.push(link)
     }

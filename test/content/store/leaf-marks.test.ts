@@ -15,7 +15,7 @@ import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { openStore, type Store } from '../../../src/content/store/open.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
-import { hasAllBlocks } from '../../../src/core/walk.ts'
+import { hasAllBlocks, walkBlocks } from '../../../src/core/walk.ts'
 import { both, deps, node, putAll, raw, withFolder, withStore } from './stores.ts'
 
 const pbLeaf = (sizeBytes: number) =>
@@ -109,7 +109,11 @@ both('bytes that are a leaf under one codec keep their children under another', 
       await store.pins.remove(earlier.cid, { kind: 'withdrawn' })
 
       await putAll(store, children)
-      await pinned(store, order([...asLeaves, json, pb, cbor]))
+      const root = await pinned(store, order([...asLeaves, json, pb, cbor]))
+      const walked = new Set()
+      await walkBlocks({ ...deps, readable: store }, root.cid, (cid) => void walked.add(`${cid}`))
+      for (const { cid } of children) assert.ok(walked.has(`${cid}`), `${cid}`)
+
       await store.gc({ isRequested: true })
       for (const { cid } of children) assert.ok(store.has(cid), `${cid}`)
       for (const { cid } of [json, pb, cbor]) assert.ok(!store.isKnownLeaf(cid))
