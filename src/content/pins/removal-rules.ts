@@ -1,6 +1,7 @@
 // The rules by which removing.ts removes requests from a pin. A pin consists of *requests* to keep its content, and a
 // request is *active* until it is removed. Pure.
 import type { CID } from 'multiformats/cid'
+import type { PeerId } from '../../core/peer.ts'
 import { isRemoved, isWanted, mergeOwnCopy, type Pin, type PinRequest, publicationTag, tagOf, turnsOf } from './pin.ts'
 import { removedTag, removedVersion } from './trash.ts'
 
@@ -32,12 +33,24 @@ export function activeIds({ pinRequests }: Pin): string[] {
   return pinRequests.filter((request) => !isRemoved(request)).map(({ id }) => id)
 }
 
-/** True if a concurrent change of its copies (set-copies.ts) has kept a removed request alive. */
-export function wasRevived(before: Pin, after: Pin, merged: Pin | undefined): boolean {
+/**
+ * True if a concurrent write has kept the content pinned without a new request: by a change of a removed request's
+ * copies (set-copies.ts), or by bringing back a request of this machine that a later one had replaced. `own` is its own
+ * copy now, which has every request that it has made meanwhile.
+ */
+export function wasRevived(
+  { before, after, merged }: { before: Pin; after: Pin; merged: Pin | undefined },
+  { self, own }: { self: PeerId; own: Pin | undefined },
+): boolean {
   const removed = before.pinRequests.filter((request) => !after.pinRequests.some(({ id }) => id === request.id))
   const active = merged?.pinRequests.filter((request) => !isRemoved(request)) ?? []
 
-  return active.some((request) => removed.some((original) => isChangeOfCopies(request, original)))
+  const knownStems = new Set([...before.pinRequests, ...(own?.pinRequests ?? [])].map(({ id }) => turnsOf(id).stem))
+  const wasReplaced = ({ id, by }: PinRequest): boolean => by === self && !knownStems.has(turnsOf(id).stem)
+
+  return active.some(
+    (request) => wasReplaced(request) || removed.some((original) => isChangeOfCopies(request, original)),
+  )
 }
 
 /** A change of copies replaces a request by one whose ID has the same stem: `abc` becomes `abc.2`, for example. */

@@ -81,7 +81,7 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
     // A concurrent write may have kept a removed request alive. If so, start over to remove that one too.
     // If the second attempt finds nothing to remove, the remaining steps are still done here.
     const merged = pinOf({ key, siblings })
-    if (wasRevived(before, after, merged)) {
+    if (wasRevived({ before, after, merged }, { self: deps.self, own: holdings.ownPin(key) })) {
       const hasRetryFinished = await unpin(deps, cid, options)
       if (hasRetryFinished) return true
     }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
+import { sleep } from '../../../src/base/clock.ts'
 import { CommitQueue } from '../../../src/content/store/commit-queue.ts'
 import { contentOf, simulatedCluster, textOf } from '../../peer/silence/cluster.ts'
 
@@ -112,6 +113,23 @@ test('the same content can be added, and removed, by many calls at once', async 
   )
   assert.equal(await machines.call(textOf(peer.cat(cid))), 'the same')
 })
+
+for (const size of [1, 2])
+  test(`${size} members: a removal after racing adds and removals ends the pin`, async () => {
+    using machines = await started(size)
+    const [{ peer }] = machines
+    const { clock } = peer.rpc.deps
+
+    for (const [at, text] of texts(48).entries()) {
+      const cid = await machines.add(text)
+      const addAfter = (delayMs) => sleep(clock, delayMs).then(() => peer.add(contentOf(text)))
+      await machines.call(Promise.allSettled([peer.pinRemove(cid), addAfter(at % 6), addAfter(at % 8)]))
+      await machines.call(peer.pinRemove(cid))
+    }
+
+    await machines.run(5 * minute)
+    assert.deepEqual(await machines.pins(), [])
+  })
 
 test('with one copy among several members, each pin has one holder', async () => {
   using machines = await started(3, () => ({ copies: 1 }))

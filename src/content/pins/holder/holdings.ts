@@ -26,6 +26,7 @@ import {
   mergePins,
   ownPrefix,
   type Pin,
+  type PinRequest,
   pinKey,
   pinPrefix,
   relabeledPrefix,
@@ -423,6 +424,12 @@ export class Holdings extends CopyIndex {
     if (isSameSet) return
     await this.#writer.writeOwn(key, [])
     if (custody?.tracks(key)) await custody.observe(key, pin)
+  }
+
+  /** True while a request of the own copy is on its way to the record. */
+  isPinning(key: string): boolean {
+    const isPending = ({ id }: PinRequest): boolean => this.#deps.table.get(pendingPrefix + id) !== undefined
+    return this.#writer.turns.has(key) || (this.ownPin(key)?.pinRequests.some(isPending) ?? false)
   }
 
   interrupted(key: string): readonly PendingRequest[] {

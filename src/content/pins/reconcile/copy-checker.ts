@@ -125,8 +125,10 @@ export class CopyChecker {
     const decision = decide({ ...copies, isFull }, record, { isReplicated: report?.enough === true, isRequestedAgain })
 
     if ('retries' in decision && decision.retries) this.#queue.retry(check)
-    if (decision.action === 'publish')
-      await records.put(key, encodePin(decision.pin), { context: record.context, signal })
+    if (decision.action === 'publish') {
+      if (this.#isOwnChanging(key, copies)) this.#queue.retry(check)
+      else await records.put(key, encodePin(decision.pin), { context: record.context, signal })
+    }
     if (decision.action !== 'release') return
 
     // `provenFor` is set if no copy would remain here. The release then needs proof that the pin has ended, or that its
@@ -138,6 +140,14 @@ export class CopyChecker {
     const isOutdated = this.#hasLostCopy(key, copies) && !pinToProve
     if (reason && !isOutdated) await this.#release(check, copies, decision, reason)
     else this.#queue.retry(check)
+  }
+
+  /** Pinning again replaces a request without ending it, so publishing the earlier one could outlast a removal. */
+  #isOwnChanging(key: string, { own }: Copies): boolean {
+    const { holdings } = this.#deps
+    if (!holdings.ownPin(key)) return own !== undefined
+
+    return !holdings.isOwn(key, own) || holdings.isPinning(key)
   }
 
   #hasLostCopy(key: string, { own, replica }: Copies): boolean {
@@ -161,6 +171,7 @@ export class CopyChecker {
       await this.#release(check, copies, decision, reason)
     }
     if (decision.action !== 'publish') return
+    if (this.#isOwnChanging(key, copies)) return this.#queue.retry(check)
 
     log.warn(`the record of ${decision.pin.cid} was lost; it is written again`)
     const pin = ruling ? withoutExpiry(restored(decision.pin, clock.nowMs())) : decision.pin

@@ -7,6 +7,7 @@ import { Breaks } from '../../../base/breaks.ts'
 import type { BriefPin } from '../../../content/pins/types.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { timeOf } from '../../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
 import { nameLookup } from '../../node/named-content.ts'
 import { type DamagedPin, repairAdvice } from './damaged-pins.ts'
 import { awaitedName } from './local-expiry.ts'
@@ -63,7 +64,9 @@ export class LocalPinset implements Pinset {
   }
 
   async restore(cid: CID): Promise<never> {
-    throw notRemoved(cid)
+    if (!this.#pinning.components) throw notRemoved(cid)
+
+    throw new NodeError('NOT_REMOVED', `${cid} cannot be restored: only a member of a cluster has a trash`)
   }
 
   async status(cid: CID, options: Abortable): Promise<PinInfo> {
