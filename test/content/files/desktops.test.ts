@@ -78,8 +78,7 @@ inDirectory('macOS flushes large blocks together, and one by one if that fails',
   if (!process.getBuiltinModule('node:ffi')) return t.skip('needs node:ffi')
   actAs(t, 'darwin')
   fs.mkdirSync(at('blocks'))
-  await using handle = await fs.promises.open(at('here'))
-  const flushes = ['sync', 'datasync'].map((name) => t.mock.method(Object.getPrototypeOf(handle), name).mock)
+  const flushes = ['fsync', 'fdatasync'].map((name) => t.mock.method(fs, name).mock)
   const counts = () => flushes.map((one) => one.callCount())
   const together = t.mock.fn(trySyncWithOneFlush)
   const deps = { random: seededRandom(1), home: { requireBlocks() {} }, trySyncWithOneFlush: together }
