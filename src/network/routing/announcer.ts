@@ -43,8 +43,8 @@ const wholeKeyspace = ''
 
 export interface Announcer {
   /**
-   * Queues a root to be announced once there are servers. It is durable only with the next commit, so call this again
-   * after a crash.
+   * Queues a root to be announced once there are servers. It is durable only with a later commit, so call this again
+   * after a restart.
    */
   announce(cid: CID, options?: Abortable): Promise<void>
   /** Stops announcing a root. Resolves when that is durable. */
@@ -171,6 +171,9 @@ class RootIntake {
     // more coarsely, or the backlog would have a separate due time for every second.
     const periodStartMs = roundDown(nowMs, routingTimes.newRootMs)
     const dueMs = dht.size() > 0 ? roundUp(nowMs, newRootEveryMs) : periodStartMs
+
+    // A member that is alone can tell nobody, and each row would add pages to the commit of its next pin.
+    if (cluster && worker.isWaitingForServer) return roots.gather(key, position, dueMs)
 
     // Take the faster path if it has room. The root's due time in the table is then only a fallback.
     if (newRoots.hasRoom) {

@@ -22,6 +22,8 @@ interface Parts {
 
 export class AnnouncingWorker extends WakeableWorker {
   readonly name: string
+  /** True while it polls for a first server. It then also adds the gathered roots, without being woken. */
+  isWaitingForServer = false
   readonly #deps: AnnouncerDeps
   readonly #roots: Roots
   readonly #phase: number
@@ -50,6 +52,9 @@ export class AnnouncingWorker extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { dht, clock } = this.#deps
+    this.isWaitingForServer = false
+    await this.#roots.addGathered()
+
     if (this.#budget && this.#roots.total === 0) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
 
     const budgetWaitMs = this.#budget?.waitMs() ?? 0
@@ -59,7 +64,8 @@ export class AnnouncingWorker extends WakeableWorker {
     const firstDueRoot = this.#roots.firstDue(nowMs)
     if (!firstDueRoot) return this.#waitForNextDue(nowMs)
 
-    if (dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
+    this.isWaitingForServer = dht.size() === 0
+    if (this.isWaitingForServer) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
 
     try {
       this.#currentActivity = 'looking for servers'

@@ -1,6 +1,6 @@
-// The durable table of the root CIDs that this peer announces to the DHT. Only their counts are kept in memory. A
-// root's *position* is its place in the DHT's keyspace, and a *region* is a range of positions with a common prefix.
-// root-rows.ts describes the rows.
+// The durable table of the root CIDs that this peer announces to the DHT. Only their counts and the latest additions are
+// kept in memory. A root's *position* is its place in the DHT's keyspace, and a *region* is a range of positions with a
+// common prefix. root-rows.ts describes the rows.
 //
 // Changes are serialized, since each reads the result of the previous one.
 import { decode } from '@ipld/dag-cbor'
@@ -42,6 +42,8 @@ export class Roots {
   readonly #turns = new Turns()
   /** The batch of roots that the next write adds. More can be appended until it starts or another change is queued. */
   #openBatch: Batch | undefined
+  /** The roots that `gather` has taken, by their rows. */
+  readonly #gathered = new Map<string, Root>()
 
   readonly #keepsHolders: boolean
 
@@ -56,12 +58,12 @@ export class Roots {
   }
 
   get total(): number {
-    return this.#total
+    return this.#total + this.#gathered.size
   }
 
   /** Roots that were never announced, or whose last announcement reached too few servers. */
   get waiting(): number {
-    return this.#waiting
+    return this.#waiting + this.#gathered.size
   }
 
   /**
@@ -74,8 +76,22 @@ export class Roots {
     return batch.done
   }
 
+  /** Like `add`, but the root only counts in the totals until `addGathered`, so that many share the pages of a commit. */
+  gather(key: Uint8Array, position: Uint8Array, dueMs: number): void {
+    const row = rootRow(position)
+    if (!this.#table.get(row)) this.#gathered.set(row, { key, position, dueMs, attempt: 1 })
+  }
+
+  async addGathered(): Promise<void> {
+    const roots = [...this.#gathered.values()]
+    this.#gathered.clear()
+    await Promise.all(roots.map(({ key, position, dueMs }) => this.add(key, position, dueMs)))
+  }
+
   /** The positions must be distinct. */
   remove(positions: readonly Uint8Array[], options?: Deferrable): Promise<void> {
+    for (const position of positions) this.#gathered.delete(rootRow(position))
+
     return this.#inTurn(async () => {
       const storedRoots = positions.flatMap((position) => this.find(position) ?? [])
       if (storedRoots.length === 0) return

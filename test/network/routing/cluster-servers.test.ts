@@ -51,3 +51,33 @@ test('each root reaches its three nearest servers and the hub: the first at once
   assert.equal(lookups.callCount(), 0)
   assert.ok(streams.callCount() < hashes.length, `${streams.callCount()} streams`)
 })
+
+test('a member that is alone writes its roots together, and announces those that it still has to its first server', async (t) => {
+  const random = seededRandom(1)
+  const clock = new VirtualClock()
+  const world = new SimulatedDht(clock)
+  const self = newPeerId(random)
+  const table = new MemoryTable()
+  const writes = t.mock.method(table, 'write').mock
+
+  const log = silentLog
+  const cluster = { membership: { self, members: () => [] }, network: { connected: () => [] } }
+  const announcer = await openAnnouncer({ dht: world.portOf(self), cluster, table, clock, random, log, self })
+  await using scope = new Scope()
+  runWorkers(scope, { clock, log }, [announcer.worker, announcer.newRoots])
+
+  const cids = Array.from({ length: 100 }, () => CID.createV1(0x55, Digest.create(0x12, random.bytes(32))))
+  for (const cid of cids) {
+    await announcer.announce(cid)
+    await clock.advance(10)
+  }
+  await announcer.announce(cids[0])
+  await announcer.withdraw(cids.at(-1))
+  assert.equal(announcer.size(), 99)
+  assert.ok(writes.callCount() < 10, `${writes.callCount()} writes`)
+
+  const [server] = world.addServers(1, random)
+  await clock.advance(60_000)
+  const told = cids.filter((cid) => world.toldMs(server.peer, cid.multihash.bytes, self) !== undefined)
+  assert.deepEqual(told, cids.slice(0, -1))
+})
