@@ -102,6 +102,8 @@ export class Catalog implements AsyncDisposable {
   /** For each lost block, the generation in which it was lost. */
   readonly #losses: OrderedMap
   readonly #meta: OrderedMap<number, string>
+  /** The values of `#meta` that `#putMeta` has read or written since the last failed commit. */
+  readonly #knownMeta = new Map<string, number>()
   readonly #totals: BlockTotals
   /** How many writers protect each block from garbage collection, by the text of its key. */
   readonly #protectionCounts = new Map<string, number>()
@@ -118,6 +120,7 @@ export class Catalog implements AsyncDisposable {
     this.home = home
     this.#database = root
     this.#queue = new CommitQueue(root)
+    this.#queue.onRollback = () => this.#knownMeta.clear()
     this.#flush = flush
 
     this.#meta = root.openDB<number, string>({ name: 'meta' })
@@ -337,7 +340,9 @@ export class Catalog implements AsyncDisposable {
     values.knowsLeaves = Number(this.knowsLeaves)
 
     for (const [name, value] of Object.entries(values)) {
-      if (this.#meta.get(name) !== value) this.#meta.put(name, value)
+      const stored = this.#knownMeta.get(name) ?? this.#meta.get(name)
+      if (stored !== value) this.#meta.put(name, value)
+      this.#knownMeta.set(name, value)
     }
   }
 

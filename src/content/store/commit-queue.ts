@@ -25,6 +25,8 @@ function isAwaited({ onFailed }: Queued): boolean {
 export class CommitQueue {
   /** The number of commits by all catalogs of this process, for benchmarks. */
   static commits = 0
+  /** Called when a commit has failed, before any further work runs. */
+  onRollback = (): void => {}
   readonly #database: Transactions
   readonly #queued: Queued[] = []
   #isRunning = false
@@ -96,6 +98,8 @@ export class CommitQueue {
 
   /** After a failed commit, its deferred changes wait for the next one, and its other changes are rejected. */
   #fail(changes: readonly Queued[], error: unknown): void {
+    this.onRollback()
+
     const deferred = changes.filter((change) => !isAwaited(change))
     this.#queued.unshift(...deferred)
 
