@@ -38,10 +38,10 @@ export async function buildFuse(esbuild) {
     metafile: true,
     logLevel: 'error',
   })
-  // ABI 127 is Node.js 22, on which potluck does not run.
+  // ABI 127 and 137 are Node.js 22 and 24, on which potluck does not run.
   cpSync(join(installed, 'prebuilds'), join(outdir, 'prebuilds'), {
     recursive: true,
-    filter: (path) => !path.includes('.abi127.'),
+    filter: (path) => !/\.abi1[23]7\./.test(path),
   })
   writeFileSync(join(outdir, 'LICENSES'), licensesOf(Object.keys(metafile.inputs)))
 }

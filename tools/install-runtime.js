@@ -22,11 +22,7 @@ function downloadAndStart(version) {
 }
 
 try {
-  let result = downloadAndStart(newest)
-  if (result.stderr?.includes('libatomic')) {
-    console.error(`Node.js ${newest} needs libatomic, which this system lacks, so potluck will use Node.js 24`)
-    result = downloadAndStart('24')
-  }
+  const result = downloadAndStart(newest)
   if (result.status === 0) {
     renameSync(join(result.directory, 'LICENSE'), join(root, 'runtime/LICENSE'))
     renameSync(result.node, join(root, 'runtime', executable))
@@ -36,7 +32,7 @@ try {
   }
 } catch (error) {
   const reason = `${error}`.split('\n')[0]
-  console.error(`potluck could not download Node.js (${reason}): try again, or install Node.js 24 or newer`)
+  console.error(`potluck could not download Node.js (${reason}): try again, or install Node.js 26 or newer`)
   process.exitCode = 1
 } finally {
   rmSync(download, { recursive: true, force: true })

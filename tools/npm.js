@@ -17,7 +17,7 @@ export const isTemporaryClone = basename(root).startsWith('git-clone')
 export const systemNode = process.env.npm_node_execpath ?? process.execPath
 
 export const needsRuntime = () =>
-  Number.parseInt(execFileSync(systemNode, ['--version'], { encoding: 'utf8' }).slice(1), 10) < 24
+  Number.parseInt(execFileSync(systemNode, ['--version'], { encoding: 'utf8' }).slice(1), 10) < 26
 
 /** @param {string} prefix */
 export const globalPath = (prefix) => join(prefix, process.platform === 'win32' ? '' : 'lib', 'node_modules/potluck')

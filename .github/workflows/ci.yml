@@ -31,7 +31,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           # The oldest supported version. The global installs run on it; the tests use the version in package.json.
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm install-test
       - run: npm run test:all -- test/install

@@ -31,7 +31,7 @@ function unbuilt() {
 
 export function oldNode() {
   const download = `run: node "${join(root, 'tools/install-runtime.js')}"`
-  const sentence = `potluck needs Node.js 24 or newer, and this is ${process.versions.node}: upgrade it, or to download one for potluck alone, ${download}`
+  const sentence = `potluck needs Node.js 26 or newer, and this is ${process.versions.node}: upgrade it, or to download one for potluck alone, ${download}`
   return oldGlibc() ?? unbuilt() ?? sentence
 }
 
@@ -55,5 +55,5 @@ export function runtimeFailure(node) {
   const remedy = reason?.includes('libatomic')
     ? ' without libatomic: install the package libatomic1 (libatomic on Fedora and RHEL), or'
     : ` (${reason}): install`
-  return oldGlibc() ?? `potluck's own Node.js cannot start${remedy} Node.js 24 or newer`
+  return oldGlibc() ?? `potluck's own Node.js cannot start${remedy} Node.js 26 or newer`
 }

@@ -35,7 +35,7 @@ const restartArgs = [...nodeArgs, fileURLToPath(import.meta.url), ...process.arg
 // `process.channel` is the IPC channel to a parent process, such as a launcher that has called `runChild`.
 const hasParentChannel = Boolean(process.channel)
 
-if (major < 24) {
+if (major < 26) {
   await runOnOwnRuntime()
 } else if (isWindows && lacksThreads && !hasParentChannel) {
   // Windows has no `execve`, so the program runs as a child process there.

@@ -27,7 +27,7 @@ const command = commandIn(userPrefix)
 const installed = globalPath(userPrefix)
 
 test('npm 12 only links the clone, and the command then names the remedy', { skip: isWindows }, async () => {
-  const user = await userWith({ npm: 12, node: 24 })
+  const user = await userWith({ npm: 12, node: 26 })
   type('npm install --global --prefix ~/.local .', user, clone)
   const { status, output } = attempt('~/.local/bin/potluck --version', user)
   assert.equal(status, 1)
@@ -45,7 +45,7 @@ test("the README's line with npm 12 and Node.js 22 replaces that link", async ()
 })
 
 test('a new version that does not start leaves the earlier one in place', async () => {
-  const user = await userWith({ npm: 10, node: 24 })
+  const user = await userWith({ npm: 10, node: 26 })
   const broken = await newClone('broken clone')
   await appendFile(join(broken, 'src/cli/main.ts'), "throw new Error('a mistake')\n")
   const { status, output } = attempt(installLine, user, broken)
@@ -69,7 +69,7 @@ test('npm 10 with Node.js 20 upgrades it with `npm install --global .`', async (
 test('root installs from a private clone for all users, and leaves no file in it', {
   skip: !ordinaryUser && 'needs root',
 }, async () => {
-  const user = await userWith({ npm: 11, node: 24 })
+  const user = await userWith({ npm: 11, node: 26 })
   const prefix = join(top, 'usr')
   type('chmod -R go-rwx .', user, clone)
   const rootUser = {

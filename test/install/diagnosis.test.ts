@@ -50,7 +50,7 @@ test('a clone without dependencies, or a package that was not built', () => {
 })
 
 test('a package without a new enough Node.js', () => {
-  assertSentence(start(packageWith(failingBundle), { node: '22.0.0' }), /needs Node.js 24.*install-runtime\.js/)
+  assertSentence(start(packageWith(failingBundle), { node: '22.0.0' }), /needs Node.js 26.*install-runtime\.js/)
 })
 
 test('an old glibc, at a start and before an installation', () => {
@@ -83,16 +83,16 @@ test('a downloaded Node.js that no longer starts', needsShell, () => {
   assertSentence(start(packageWith({ 'runtime/node': '#!/no/loader\n' }), { node: '22.0.0' }), /cannot start.*ENOENT/)
 })
 
-test('without libatomic, Node.js 24 is downloaded', needsShell, () => {
+test('a download of Node.js that needs libatomic says so, and is not kept', needsShell, () => {
   const npm = `import fs from 'node:fs'
-    const [name, version] = process.argv.find((word) => word.startsWith('node-')).split('@')
+    const [name] = process.argv.find((word) => word.startsWith('node-')).split('@')
     fs.mkdirSync('node_modules/' + name + '/bin', { recursive: true })
     fs.writeFileSync('node_modules/' + name + '/LICENSE', '')
-    fs.writeFileSync('node_modules/' + name + '/bin/node', version === '24' ? '#!/bin/sh\\necho 24' : ${JSON.stringify(noLibatomic)})`
+    fs.writeFileSync('node_modules/' + name + '/bin/node', ${JSON.stringify(noLibatomic)})`
   const directory = packageWith({ 'npm-cli.js': npm })
   const env = { npm_execpath: join(directory, 'npm-cli.js'), npm_node_execpath: process.execPath }
-  assert.equal(start(directory, { script: 'tools/install-runtime.js', env }).status, 0)
-  assert.equal(spawnSync(join(directory, 'runtime/node'), { encoding: 'utf8' }).stdout, '24\n')
+  assertSentence(start(directory, { script: 'tools/install-runtime.js', env }), /install the package libatomic1/)
+  assert.ok(!existsSync(join(directory, 'runtime/node')))
 })
 
 test('`npm install` in a checkout whose Node.js cannot start, whichever script npm runs first', needsShell, () => {

@@ -108,8 +108,8 @@ test('a global install from the tarball with npm 12 and Node.js 22', async () =>
   await checkVersion(commandIn(await installGlobally('a tarball', user)), user)
 })
 
-test('a typed library from the tarball with npm 10 and Node.js 24, within the size limits', async (t) => {
-  const user = await userWith({ npm: 10, node: 24 })
+test('a typed library from the tarball with npm 10 and Node.js 26, within the size limits', async (t) => {
+  const user = await userWith({ npm: 10, node: 26 })
   const project = await newProject('tarball user')
   type(`npm install "${tarball}"`, user, project)
   await checkLibrary(project, user)
@@ -140,9 +140,9 @@ test('publint and attw accept the tarball', { skip: noClients }, async () => {
 test('the library can be required, and gives an old Node.js one sentence', async () => {
   const project = join(home, 'tarball user')
   const program = "require('potluck').createPeer({ temporary: true }).then((peer) => peer.close())"
-  type(`node --input-type=commonjs --eval "${program}"`, await userWith({ npm: 10, node: 24 }), project)
+  type(`node --input-type=commonjs --eval "${program}"`, await userWith({ npm: 10, node: 26 }), project)
   const { output } = attempt(`node --eval "import('potluck')"`, await userWith({ npm: 12, node: 22 }), project)
-  assert.match(output, /Error: potluck needs Node.js 24 or newer, and this is 22/)
+  assert.match(output, /Error: potluck needs Node.js 26 or newer, and this is 22/)
 })
 
 test('a package without its own Node.js prints the command that downloads one', { skip: isWindows }, async () => {
@@ -150,7 +150,7 @@ test('a package without its own Node.js prints the command that downloads one', 
   const command = join(home, 'tarball user/node_modules/.bin/potluck')
   const { status, output } = attempt(`"${command}" --version`, user)
   assert.equal(status, 1)
-  type(/^potluck needs Node.js 24 .* run: (.*)\n$/.exec(output)[1], user)
+  type(/^potluck needs Node.js 26 .* run: (.*)\n$/.exec(output)[1], user)
   await checkVersion(command, user)
 })
 
@@ -159,8 +159,8 @@ test('a global install from a git URL with npm 12 and Node.js 22', async () => {
   await checkVersion(commandIn(await installGlobally('a git URL', user)), user)
 })
 
-test('a typed library from a git URL with npm 11 and Node.js 24', async () => {
-  const user = await userWith({ npm: 11, node: 24 })
+test('a typed library from a git URL with npm 11 and Node.js 26', async () => {
+  const user = await userWith({ npm: 11, node: 26 })
   const project = await newProject('git user')
   type(`npm install --allow-git=root "${gitUrl}"`, user, project)
   await checkLibrary(project, user)

@@ -2,8 +2,8 @@
 // this runs, so they must not use newer syntax such as `using`; the rest of the library is loaded later.
 const running = process.versions.node
 
-if (Number.parseInt(running, 10) < 24) {
-  const error = new Error(`potluck needs Node.js 24 or newer, and this is ${running}`)
+if (Number.parseInt(running, 10) < 26) {
+  const error = new Error(`potluck needs Node.js 26 or newer, and this is ${running}`)
   error.stack = `Error: ${error.message}`
   throw error
 }

@@ -239,7 +239,7 @@ export class Session implements FetchSession {
   }
 
   // Waits for a promise, but rejects if the session fails first. It avoids `Promise.race` with a shared failure
-  // promise, which on Node.js 24 retains every awaited block until the session ends.
+  // promise, which can retain every awaited block until the session ends.
   async until<T>(awaited: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     awaited.then(resolve, reject)

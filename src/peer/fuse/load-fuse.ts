@@ -25,5 +25,5 @@ function loadError(cause: unknown): Error {
     return coded('EFUSEMISSING', 'this installation was built without fuse-napi; install potluck again')
 
   const why = sentenceOf(cause).split('\n')[0]
-  return coded('EFUSEBINARY', `mounting needs Node.js 24 or 26 on Linux or macOS, on x64 or arm64 (${why})`)
+  return coded('EFUSEBINARY', `mounting needs Node.js 26 on Linux or macOS, on x64 or arm64 (${why})`)
 }

@@ -16,7 +16,7 @@ function loadQuietly<T>(load: (ffi: typeof Ffi) => T): T | undefined {
   const { emitWarning } = process
   process.emitWarning = () => {}
   try {
-    // Undefined in Node.js 24.
+    // Undefined in other runtimes.
     const ffi = process.getBuiltinModule('node:ffi')
     return ffi && load(ffi)
   } catch {
