@@ -24,7 +24,7 @@ async function append(peer: Peer, text: string): Promise<void> {
 }
 
 async function* newestFirst(peer: Peer, head: string): AsyncGenerator<string> {
-  for (let next: CID | null = CID.parse(head); next; ) {
+  for (let next: CID | null = CID.parse(head); next;) {
     const post: Post = await peer.dag.get(next)
     yield post.text
     next = post.previous

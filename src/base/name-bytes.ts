@@ -11,7 +11,7 @@ export function nameOfBytes(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString()
 
   let name = ''
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = sequenceLengths.find((length) => isUtf8(bytes.subarray(at, at + length)))
     name += length ? bytes.toString('utf8', at, at + length) : String.fromCharCode(escapeBase + bytes[at]!)
     at += length ?? 1

@@ -5,7 +5,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { hiddenCode, sealedCode, sha256, sha256Code } from './block.ts'
 
 /** Kubo's servers refuse longer keys. */
-export const dhtKeyBytesMax = 80
+const dhtKeyBytesMax = 80
 
 /** Whether every server accepts this key. */
 export function isSha256Key(key: Uint8Array): boolean {

@@ -1,11 +1,11 @@
 // Small arrays share a buffer without overlapping, and a buffer is freed only if no other array uses it.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { bytesOfText, copyOf, free, textOf } from '../../src/base/bytes.ts'
 
-test('copies and text conversions preserve the bytes', () => {
-  fc.assert(
+test('copies and text conversions preserve the bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 2, maxLength: 1_500, size: 'max' })), (all) => {
       const copies = all.map((bytes) => [copyOf(bytes.subarray(1), 1), bytesOfText(textOf(bytes.subarray(2)))])
       for (const [at, bytes] of all.entries()) assert.deepEqual(copies[at], [bytes.slice(2), bytes.slice(2)])

@@ -1,7 +1,7 @@
 // Frames and numbers, however the bytes are cut into pieces on their way.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { BaseError, BaseErrorCode } from '../../src/base/errors.ts'
 import { ByteReader, readVarint, varintBytes } from '../../src/base/frames.ts'
 
@@ -27,23 +27,19 @@ function framed(payloads: Uint8Array[]): Uint8Array {
 
 test('frames come back whole and in order, and then a clean end', async () => {
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(bytes, { maxLength: 8 }),
-      fc.array(fc.nat(), { maxLength: 12 }),
-      async (payloads, cuts) => {
-        const reader = readerOf(framed(payloads), cuts)
-        for (const payload of payloads) assert.deepEqual(Buffer.from((await reader.frame(300))!), Buffer.from(payload))
-        assert.equal(await reader.frame(300), undefined)
-        assert.equal(await reader.atEnd(), true)
-        assert.equal(reader.buffered, 0)
-      },
-    ),
+    fc.property(fc.array(bytes, { maxLength: 8 }), fc.array(fc.nat(), { maxLength: 12 }), async (payloads, cuts) => {
+      const reader = readerOf(framed(payloads), cuts)
+      for (const payload of payloads) assert.deepEqual(Buffer.from((await reader.frame(300))!), Buffer.from(payload))
+      assert.equal(await reader.frame(300), undefined)
+      assert.equal(await reader.atEnd(), true)
+      assert.equal(reader.buffered, 0)
+    }),
   )
 })
 
 test('exact reads give what they are asked for, in buffers of their own', async () => {
   await fc.assert(
-    fc.asyncProperty(bytes, fc.array(fc.nat(), { maxLength: 6 }), fc.nat(300), async (whole, cuts, at) => {
+    fc.property(bytes, fc.array(fc.nat(), { maxLength: 6 }), fc.nat(300), async (whole, cuts, at) => {
       const reader = readerOf(whole, cuts)
       const first = await reader.exact(Math.min(at, whole.byteLength))
       const rest = await reader.exact(whole.byteLength - first.byteLength)
@@ -77,7 +73,7 @@ test('a frame over the limit is refused before any of it is read', async () => {
 
 test('varints round-trip through a buffer and through a stream', async () => {
   await fc.assert(
-    fc.asyncProperty(number, fc.array(fc.nat(), { maxLength: 4 }), fc.nat(5), async (value, cuts, offset) => {
+    fc.property(number, fc.array(fc.nat(), { maxLength: 4 }), fc.nat(5), async (value, cuts, offset) => {
       const written = varintBytes(value)
       assert.equal(await readerOf(written, cuts).varint(), value)
       const padded = Buffer.concat([Buffer.alloc(offset, 0xff), written])

@@ -1,7 +1,7 @@
 // The smaller parts of base: errors, logging, the LRU cache, randomness, and the real and virtual clocks.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.ts'
 import { BaseError, codeOf, sentenceOf } from '../../src/base/errors.ts'
 import { lineLog } from '../../src/base/log.ts'
@@ -36,13 +36,13 @@ test('the log prints messages at or above its level', () => {
   assert.deepEqual(lines, ['b', 'warn: c', 'error: d'])
 })
 
-test('the LRU cache matches a simple list model for any weights', () => {
+test('the LRU cache matches a simple list model for any weights', async () => {
   const step = fc.record({ key: fc.nat(8), weight: fc.nat(4), what: fc.constantFrom('set', 'get', 'delete') })
   const weighing = fc.constantFrom<[(weight: number) => number, ((weight: number) => number)?]>(
     [() => 1],
     [(weight) => Math.max(1, weight), (weight) => weight],
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 5 }), weighing, fc.array(step, { maxLength: 60 }), (most, given, steps) => {
       const [weigh, told] = given
       const lru = new Lru<number, number>(most, told)

@@ -1,7 +1,7 @@
 // Text files in the encodings that editors and shells produce.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decodeText } from '../../src/base/text-file.ts'
 
 const utf8 = (text: string) => Buffer.from(text)
@@ -23,7 +23,7 @@ test('UTF-8, and UTF-16 with a byte order mark, are read with any line end', () 
   assert.equal(decodeText(Buffer.concat([markedUtf8('\ufeffa\n'), markedUtf8('b')])), 'a\nb')
 })
 
-test('lines appended by different shells are all read, or the file is refused', () => {
+test('lines appended by different shells are all read, or the file is refused', async () => {
   const line = fc.tuple(
     fc.constantFrom('.env', '*.key', 'Büro/', 'node_modules', 'ab', 'a', '', '# été'),
     fc.constantFrom(utf8, latin1, utf16, markedUtf16, bigEndian),
@@ -39,7 +39,7 @@ test('lines appended by different shells are all read, or the file is refused', 
     }
     assert.equal(text, lines.map(([text]) => `${text}\n`).join(''))
   })
-  fc.assert(property, { seed: 1, numRuns: 5_000 })
+  await fc.assert(property, { seed: 1, numRuns: 5_000 })
 })
 
 test('other encodings and formats are refused with the reason', () => {

@@ -1,7 +1,7 @@
 // Backoff delays, and the queues that run tasks one at a time, globally or for each key.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { backOffMs, withJitter } from '../../src/base/backoff.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { Turns, TurnsByKey } from '../../src/base/turns.ts'
@@ -40,7 +40,7 @@ const lengths = fc.array(fc.tuple(fc.nat(2), fc.nat(5)), { minLength: 1, maxLeng
 
 test('turns never overlap and keep their order, whatever fails', async () => {
   await fc.assert(
-    fc.asyncProperty(lengths, async (given) => {
+    fc.property(lengths, async (given) => {
       const turns = new Turns()
       const { most, order } = await overlaps(
         (_, work) => turns.run(work),
@@ -57,7 +57,7 @@ test('turns never overlap and keep their order, whatever fails', async () => {
 
 test('TurnsByKey serializes only tasks with the same key', async () => {
   await fc.assert(
-    fc.asyncProperty(lengths, async (given) => {
+    fc.property(lengths, async (given) => {
       const turns = new TurnsByKey<number>()
       const { most, order } = await overlaps((key, work) => turns.run(key, work), given)
       assert.equal(most, 1)

@@ -119,7 +119,7 @@ test('a peer stops if it is asked to while it is starting', { timeout: 20_000 },
   const watcher = watch(starting)
   const flags = ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0', '--no-mdns', '--no-upnp']
   const child = program.spawn(['--home', starting, 'start', ...flags])
-  for (let name = ''; name !== 'lock'; ) [, name] = await once(watcher, 'change')
+  for (let name = ''; name !== 'lock';) [, name] = await once(watcher, 'change')
   watcher.close()
   child.kill('SIGTERM')
   assert.deepEqual(await once(child, 'exit'), [0, null])

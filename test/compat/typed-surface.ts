@@ -1,9 +1,9 @@
 // The part of the public surface that the type checker knows: the library's exports with all their methods, arguments and
 // results, and the documents that commands print with `--json`.
 import { basename, join } from 'node:path'
-import type { Node } from 'typescript/unstable/ast'
-import { isCallExpression, isPropertyAccessExpression } from 'typescript/unstable/ast/is'
-import { API, type Checker, SignatureKind, SymbolFlags, type Type } from 'typescript/unstable/sync'
+import type { Node } from 'typescript/ast'
+import { isCallExpression, isPropertyAccessExpression } from 'typescript/ast/is'
+import { API, type Checker, SignatureKind, SymbolFlags, type Type } from 'typescript/sync'
 import type { Facts } from './facts.ts'
 
 const containers = new Set(['Array', 'ReadonlyArray', 'AsyncIterable', 'AsyncGenerator'])
@@ -19,7 +19,9 @@ const alternatives = (type: Type) => (type.isUnionType() ? type.getTypes() : [ty
 export function addTypedSurface(facts: Facts, root: string): void {
   const api = new API({ cwd: root })
   try {
-    const { program, checker } = api.updateSnapshot({ openProject: join(root, 'src/tsconfig.json') }).getProjects()[0]!
+    const { program, checker } = api
+      .createSnapshot({ openProjects: [join(root, 'src/tsconfig.json')] })
+      .getProjects()[0]!
     const describe = (subject: string, type: Type, isInput = false) =>
       walk({ facts, checker, subject, field: '', isInput, parents: [] }, type)
     const index = checker.getSymbolAtLocation(program.getSourceFile(join(root, 'src/index.ts'))!)!

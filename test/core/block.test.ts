@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { codeOf } from '../../src/base/errors.ts'
@@ -24,8 +24,8 @@ const bytes = fc.uint8Array({ maxLength: 500 })
 const withCode = (code: CoreErrorCode) => (error: unknown) => codeOf(error) === code
 const cidOf = (code: number, digest: Uint8Array) => CID.createV1(codecs.raw, Digest.create(code, digest))
 
-test('a block that was made here verifies, and any other bytes do not', () => {
-  fc.assert(
+test('a block that was made here verifies, and any other bytes do not', async () => {
+  await fc.assert(
     fc.property(bytes, bytes, (some, others) => {
       const { cid } = Block.of(codecs.raw, some)
       assert.equal(Block.verify(cid, some).bytes, some)
@@ -121,7 +121,7 @@ test('a block over the limit is refused before it is hashed', () => {
   assert.throws(() => Block.verify(cid, new Uint8Array(limits.blockBytesMax + 1)), withCode('BLOCK_TOO_LARGE'))
 })
 
-test('the DHT key is the multihash, with a SHA-256 fallback key for other hashes', () => {
+test('the DHT key is the multihash, with a SHA-256 fallback key for other hashes', async () => {
   const { multihash } = Block.of(codecs.raw, Buffer.from('x')).cid
   assert.deepEqual(dhtKeys(multihash), [multihash.bytes])
   for (const code of [sealedCode, hiddenCode])
@@ -129,7 +129,7 @@ test('the DHT key is the multihash, with a SHA-256 fallback key for other hashes
       dhtKeys(Digest.create(code, multihash.digest)).map(([first]) => first),
       [0x12],
     )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0x13, max: 0x30 }),
       fc.uint8Array({ minLength: 32, maxLength: 32 }),

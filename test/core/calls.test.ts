@@ -2,7 +2,7 @@
 // and broken streams, and that any bytes at all do no harm.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CodedError, codeOf } from '../../src/base/errors.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { openCalls } from '../../src/core/calls/calls.ts'
@@ -309,8 +309,8 @@ function cutAt(stream: Uint8Array, sizes: number[]): Uint8Array[] {
   return pieces
 }
 
-test('frames come back as they were, wherever the wire breaks them', () => {
-  fc.assert(
+test('frames come back as they were, wherever the wire breaks them', async () => {
+  await fc.assert(
     fc.property(frames, fc.array(fc.integer({ min: 1, max: 2000 }), { maxLength: 8 }), (sent, sizes) => {
       const payloads = sent.reduce((sum, { payload }) => sum + payload.byteLength, 0)
       const stream = Buffer.concat(encodeFrames(sent, payloads))
@@ -329,8 +329,8 @@ test('frames come back as they were, wherever the wire breaks them', () => {
   )
 })
 
-test('any bytes give frames or STREAM_BROKEN', () => {
-  fc.assert(
+test('any bytes give frames or STREAM_BROKEN', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400 }), (garbage) => {
       const cutter = new FrameCutter()
       try {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../src/core/block.ts'
 import { decodeCbor, encodeCbor } from '../../src/core/cbor.ts'
@@ -44,8 +44,8 @@ function assertSame(given: unknown): void {
   assert.deepEqual(read, expected)
 }
 
-test('values are encoded as by the library, and decoded without sharing memory', () => {
-  fc.assert(fc.property(value, assertSame), { numRuns: 2_000 })
+test('values are encoded as by the library, and decoded without sharing memory', async () => {
+  await fc.assert(fc.property(value, assertSame), { numRuns: 2_000 })
 })
 
 test('values near the size of the draft buffer are encoded as by the library', () => {
@@ -54,7 +54,7 @@ test('values near the size of the draft buffer are encoded as by the library', (
       assertSame([new Uint8Array(length).fill(7), last])
 })
 
-test('bytes that were changed or cut are read, or refused, as by the library', () => {
+test('bytes that were changed or cut are read, or refused, as by the library', async () => {
   const agree = (bytes: Uint8Array) =>
     assert.deepEqual(
       outcome(() => decodeCbor(bytes)),
@@ -63,7 +63,7 @@ test('bytes that were changed or cut are read, or refused, as by the library', (
   // A number that is longer than need be, a key twice, a list that claims to be huge, one without a length, something after the end.
   for (const hex of ['1801', 'a2616101616102', '9affffffff', '9fff', '0000', 'd82a40', ''])
     agree(new Uint8Array(Buffer.from(hex, 'hex')))
-  fc.assert(
+  await fc.assert(
     fc.property(value, fc.nat(), fc.nat(255), (given, at, byte) => {
       const bytes = new Uint8Array(encode(given))
       agree(bytes.with(at % bytes.length, byte))

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readVarint } from '../../src/base/frames.ts'
 import { carOf } from '../../src/content/files/read/car.ts'
 import { decodePin, encodePin } from '../../src/content/pins/pin.ts'
@@ -69,7 +69,7 @@ function outcomeOf(work) {
   }
 }
 
-test('a message of any shape is encoded if and only if it would be decoded', () => {
+test('a message of any shape is encoded if and only if it would be decoded', async () => {
   const layers = fc.array(fc.tuple(fc.constantFrom(...wrappers), near), { maxLength: 3 })
   const property = fc.property(leaf, layers, fc.integer({ min: -1, max: 1 }), (first, around, spareBytes) => {
     const [shape, value] = around.reduce(([shape, value], [wrap, size]) => wrap(shape, value, size), first)
@@ -80,7 +80,7 @@ test('a message of any shape is encoded if and only if it would be decoded', () 
       outcomeOf(() => message.decode(unchecked)),
     )
   })
-  fc.assert(property, { numRuns: 2_000 })
+  await fc.assert(property, { numRuns: 2_000 })
 })
 
 const entry = (item, writer = 'a') => ({
@@ -158,15 +158,15 @@ for (const [what, limit, encodeWith, read] of [
     parseKitKey,
   ],
 ])
-  test(`the limit of ${what} holds on encoding`, () => {
+  test(`the limit of ${what} holds on encoding`, async () => {
     const property = fc.property(fc.integer({ min: -4, max: 4 }), (excess) => {
       if (excess > 0) assert.throws(() => encodeWith(limit + excess))
       else read(encodeWith(limit + excess))
     })
-    fc.assert(property, { numRuns: 6, examples: [[0], [1]] })
+    await fc.assert(property, { numRuns: 6, examples: [[0], [1]] })
   })
 
-test('a name is admitted to a folder if and only if it can be encoded, and then it is read unchanged', () => {
+test('a name is admitted to a folder if and only if it can be encoded, and then it is read unchanged', async () => {
   const unit = fc.constantFrom('x', 'é', '文', '😀', '.', '\0', '\ud800', '\ufeff')
   const count = fc.constantFrom(0, 1, 85, 254, 255, 256, 340, 341, 511, 512, 1_023, 1_024)
   const property = fc.property(unit, count, unit, (first, times, last) => {
@@ -174,7 +174,7 @@ test('a name is admitted to a folder if and only if it can be encoded, and then 
     if (pathFault(name)) assert.throws(() => node({}, name), { code: 'FOLDER_INVALID' })
     else assert.equal(nodes.decode(node({}, name)).rows[0][0], name)
   })
-  fc.assert(property, { numRuns: 1_000 })
+  await fc.assert(property, { numRuns: 1_000 })
 })
 
 test('no path is stored that is too deep to be merged', async () => {
@@ -208,7 +208,7 @@ test("a folder's whole name, which earlier releases stored as a label, is read a
   assert.equal(decodePin(encode(packed)).label.name.length, limits.pinLabelCharactersMax)
 })
 
-test('no invite is printed that is too long to be read', () => {
+test('no invite is printed that is too long to be read', async () => {
   const key = { kind: 'member', bytes: new Uint8Array(32) }
   const sizes = fc.integer({
     min: 0.75 * rotationLimits.inviteCharactersMax - 200,
@@ -222,5 +222,5 @@ test('no invite is printed that is too long to be read', () => {
         : encodeInvite({ key, generation: 0, addresses })
     if (outcomeOf(line) !== 'INVITE_INVALID') assert.deepEqual(decodeInvite(line()).addresses, addresses)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

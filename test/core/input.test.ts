@@ -1,7 +1,7 @@
 // Sizes, durations, dates, REFs and JSON as people type and paste them, with the warnings and the refusals.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseEditedJson } from '../../src/core/input/edited-json.ts'
 import { parseMoment } from '../../src/core/input/moment.ts'
 import { normalizeRef } from '../../src/core/input/pasted-ref.ts'
@@ -32,12 +32,12 @@ test('sizes and rates', () => {
     assert.throws(() => parseSize(text), /not a size/, text)
 })
 
-test('durations', () => {
+test('durations', async () => {
   reads(parseTime, '2 days|2Days|two days|48 hrs.|P2D|1d 24h|172800', 2 * dayMs)
   reads(parseTime, '90min|90M|1h30m|1,5h|1 hour and 30 minutes|PT1H30M', 5_400_000)
   reads(parseTime, '1w|a week', 7 * dayMs)
   reads(parseTime, '3mo|3 months|P3M', 90 * dayMs)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(),
       fc.constantFrom(1, 1e3, 3.6e6),
@@ -97,9 +97,9 @@ test('gateway URLs and pasted CIDs', () => {
   assert.equal(lastName(`https://example.org/ipfs/${cid}/..%2Fa%20b?x=/y`), 'a b')
 })
 
-test('edited JSON is read, and valid JSON keeps its meaning', () => {
+test('edited JSON is read, and valid JSON keeps its meaning', async () => {
   assert.deepEqual(parseEditedJson('// note\n{\u00a0“a”: [“http://b,]”, /* c */],\n}'), { a: ['http://b,]'] })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json(), (text) => assert.deepEqual(parseEditedJson(text), JSON.parse(text))),
     { seed: 1 },
   )

@@ -7,7 +7,7 @@ import { generateKeyPairSync, sign } from 'node:crypto'
 import { test } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
 import { generateKeyPair, privateKeyFromProtobuf } from '@libp2p/crypto/keys'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createIPNSRecord, marshalIPNSRecord, multihashToIPNSRoutingKey, unmarshalIPNSRecord } from 'ipns'
 import { ipnsSelector } from 'ipns/selector'
 import { ipnsValidator } from 'ipns/validator'
@@ -126,7 +126,7 @@ test('forged, oversized and random bytes are refused, and nothing else is thrown
   const { bytes } = await make()
   const mangled = fc.record({ at: fc.nat(bytes.byteLength - 1), byte: fc.nat(255), cut: fc.nat(bytes.byteLength) })
   await fc.assert(
-    fc.asyncProperty(mangled, async ({ at, byte, cut }) => {
+    fc.property(mangled, async ({ at, byte, cut }) => {
       const copy = bytes.slice(0, bytes.byteLength - (cut % 3 === 0 ? cut : 0))
       if (at < copy.byteLength) copy[at] = byte
       try {
@@ -164,7 +164,7 @@ test('the ipns package accepts our records, and we accept its records', async ()
 test('records are ordered by sequence and then by expiry, as in the ipns package', async () => {
   const part = fc.record({ sequence: fc.bigInt(0n, 3n), validUntilMs: fc.constantFrom(farMs, farMs + 1, farMs + 2) })
   await fc.assert(
-    fc.asyncProperty(part, part, async (a, b) => {
+    fc.property(part, part, async (a, b) => {
       const [first, second] = [await make(a), await make(b)]
       const order = compareIpnsRecords(first, second)
       assert.equal(order, -compareIpnsRecords(second, first) + 0)

@@ -1,7 +1,7 @@
 // The memory budget that peers share is never exceeded, and no waiting request starves.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { PeerId } from '../../src/core/peer.ts'
 import { PeerBudget } from '../../src/core/peer-budget.ts'
 
@@ -16,7 +16,7 @@ const step = fc.record({
 
 test('the budget is never exceeded, and every waiting request is eventually admitted', () =>
   fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 60 }), async (steps) => {
       const budget = new PeerBudget({ most: 100, each: 50 })
       const taken: { peer: PeerId; amount: number }[] = []
       const waiting = new Set<AbortController>()

@@ -1,7 +1,7 @@
 // Parsing PeerIds in the spellings that other programs use, and rejecting all other texts.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -23,11 +23,11 @@ test('ids of all keys are read in every spelling', () => {
   }
 })
 
-test('other texts give undefined without throwing', () => {
+test('other texts give undefined without throwing', async () => {
   const [key] = ids
   const raw = CID.createV1(0x55, Digest.decode(base58btc.baseDecode(key!)))
   const short = base58btc.baseEncode(Uint8Array.of(0x00, 0x03, 1, 2, 3))
   for (const text of ['', '1', 'Qm', 'Qm0', short, `${key}x`, key!.slice(0, -1), raw.toString(), 'x'.repeat(1_000)])
     assert.equal(readPeerId(text), undefined, text)
-  fc.assert(fc.property(fc.string(), (text) => readPeerId(text) === undefined))
+  await fc.assert(fc.property(fc.string(), (text) => readPeerId(text) === undefined))
 })

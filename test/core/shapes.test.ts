@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { bytes, count, flag, list, maybe, message, row, rows, sentence, text, word } from '../../src/core/shapes.ts'
 
 const refuse = (what: string) => new Error(`refused: ${what}`)
@@ -58,8 +58,8 @@ test('peers of other releases understand each other', () => {
   })
 })
 
-test('arbitrary input is either decoded or refused', () => {
-  fc.assert(
+test('arbitrary input is either decoded or refused', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (noise) => {
       try {
         requests.decode(noise)

@@ -1,7 +1,7 @@
 // A summary equals its rows whatever fails, and a large table is not read when it is opened.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { silentLog } from '../../src/base/log.ts'
 import { openMemoryStore } from '../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
@@ -61,7 +61,7 @@ test('the summary equals the rows after concurrent writes, failed commits, merge
   })
 
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 12 }), fc.nat(5), async (steps, storedFrom) => {
+    fc.property(fc.array(step, { maxLength: 12 }), fc.nat(5), async (steps, storedFrom) => {
       const disk = new MemoryDisk()
       let next = { fault: 'none', commitsLeft: 0 }
       const commit = async () => {

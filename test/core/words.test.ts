@@ -1,7 +1,7 @@
 // What people type, read and shown again: sizes, times and REFs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { codeOf } from '../../src/base/errors.ts'
 import { storeLimits } from '../../src/content/store/limits.ts'
 import { Block, type CoreErrorCode, codecs } from '../../src/core/block.ts'
@@ -46,8 +46,8 @@ test('times are read as people write them; a bare number is seconds', () => {
     assert.throws(() => parseTime(text), withCode('TIME_INVALID'))
 })
 
-test('arbitrary text is either parsed or refused', () => {
-  fc.assert(
+test('arbitrary text is either parsed or refused', async () => {
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       for (const [parse, code] of [[parseSize, 'SIZE_INVALID'] as const, [parseTime, 'TIME_INVALID'] as const]) {
         try {
@@ -89,7 +89,7 @@ test('a REF is a CID with or without a path, however it is written', () => {
   assert.equal(parseRef('QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn').root.version, 0)
 })
 
-test('an invalid REF is refused with a message that quotes it', () => {
+test('an invalid REF is refused with a message that quotes it', async () => {
   for (const text of ['', '/', '/ipfs/', 'hello', `${cid}x`, 'https://example.org', '/ipns/name'])
     assert.throws(() => parseRef(text), withCode('REF_INVALID'), text)
   for (const text of [`${cid}/..`, `${cid}/a/../b`, `${cid}/./a`])
@@ -100,7 +100,7 @@ test('an invalid REF is refused with a message that quotes it', () => {
     () => parseRef('z'.repeat(100_000)),
     (error: Error) => error.message.length < 300,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       try {
         parseRef(text)

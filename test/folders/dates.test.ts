@@ -4,7 +4,7 @@ import { utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { silentLog } from '../../src/base/log.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { linksOf } from '../../src/content/files/unixfs/links.ts'
@@ -25,7 +25,7 @@ const early = Date.UTC(1965, 5, 15)
 const entryOf = (item) => ({ dot: { writer: 'a', count: 1 }, item, atMs: 1, isCopy: false })
 const encoded = (item) => rowBytes.encode(['name', { live: [entryOf(item)], past: [], purged: [], below: undefined }])
 
-test('every date is stored in fields that 0.2.0 accepts and keeps', () => {
+test('every date is stored in fields that 0.2.0 accepts and keeps', async () => {
   const time = fc.integer({ min: fileTimes.earliestMs, max: fileTimes.latestMs })
   const holds = (mtimeMs, extension) => {
     const item = { ...fileOf('x', mtimeMs), ...(extension && { extension }) }
@@ -36,7 +36,7 @@ test('every date is stored in fields that 0.2.0 accepts and keeps', () => {
     assert.deepEqual([read.mtimeMs, [...(read.extension ?? [])]], [mtimeMs, [...(extension ?? [])]])
     assert.deepEqual(encoded(read), bytes)
   }
-  fc.assert(fc.property(time, fc.option(fc.uint8Array({ minLength: 1 }), { nil: undefined }), holds), { seed: 1 })
+  await fc.assert(fc.property(time, fc.option(fc.uint8Array({ minLength: 1 }), { nil: undefined }), holds), { seed: 1 })
 })
 
 test('a time that 0.2.0 has set beside the stored date wins, and a negative one is refused', () => {

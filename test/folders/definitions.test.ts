@@ -1,7 +1,7 @@
 // Which concurrent definitions of a name are merged into one folder, and how the others are renamed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isName } from '../../src/content/records/names.ts'
 import { definitionOf, definitions } from '../../src/folders/registry/definitions.ts'
 import { distinctName } from '../../src/folders/registry/free-name.ts'
@@ -34,9 +34,9 @@ test('shared directories stay apart, and any other value makes them one folder',
   )
 })
 
-test('every machine computes the same result, and no ID is dropped', () => {
+test('every machine computes the same result, and no ID is dropped', async () => {
   const value = fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.option(fc.nat(2), { nil: undefined }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(value, { minLength: 1, maxLength: 5 }), (values) => {
       assert.deepEqual(read(values.toReversed()), read(values))
       assert.deepEqual([...read(values).join('')].sort(), [...new Set(values.map(([id]) => id))].sort())

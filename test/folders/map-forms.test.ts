@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { changesOf, newestFirst } from '../../src/folders/map/changes.ts'
 import { wantedBetween } from '../../src/folders/map/differences.ts'
 import { DirectoryUpdate } from '../../src/folders/map/directories.ts'
@@ -58,7 +58,7 @@ async function assertQueries(nodes: Nodes, before: State, { top }: State): Promi
 }
 
 test('after every step, directories and queries match the results computed from all rows', async () => {
-  const property = fc.asyncProperty(histories, async ({ fillers, steps }) => {
+  const property = fc.property(histories, async ({ fillers, steps }) => {
     const nodes = nodesOver()
     const states = await start(nodes, fillers)
     for (const [index, step] of steps.entries()) {
@@ -72,7 +72,7 @@ test('after every step, directories and queries match the results computed from 
 })
 
 test('machines converge on one root whenever each of them upgrades, and an upgrade changes no file', async () => {
-  const property = fc.asyncProperty(histories, async ({ fillers, steps }) => {
+  const property = fc.property(histories, async ({ fillers, steps }) => {
     const deps = { nodes: nodesOver() }
     const states = await start(deps.nodes, fillers)
     for (const [index, step] of steps.entries())

@@ -1,6 +1,6 @@
 // Random histories of a folder with many conflicts whose names compete, and a reference that describes a directory from all its rows.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { packed } from '../../src/content/files/unixfs/dag-pb.ts'
 import { directoryBlocks } from '../../src/content/files/unixfs/directory.ts'
 import { unixfsV1 } from '../../src/content/files/unixfs/profiles.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { editState } from '../../src/folders/map/edits.ts'
 import { encodeState } from '../../src/folders/map/encoding.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from '../../src/folders/map/join.ts'
@@ -42,9 +42,9 @@ test(`form 1 is what ${commit} writes, and ${commit} refuses form 2`, {
     }
     assert.deepEqual(await roots(present), await roots(old))
   }
-  await fc.assert(fc.asyncProperty(histories, check), { numRuns, seed: 3 })
+  await fc.assert(fc.property(histories, check), { numRuns, seed: 3 })
   // About as many as fit into one UnixFS block of form 1.
-  for (const [index, { steps }] of fc.sample(histories, { numRuns: 2, seed: 4 }).entries())
+  for (const [index, { steps }] of (await fc.sample(histories, { numRuns: 2, seed: 4 })).entries())
     await check({ fillers: 1_795 + 10 * index, steps })
 
   const blocks = new MemoryBlocks()

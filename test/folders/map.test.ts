@@ -2,7 +2,7 @@
 // computes the expected result, knowing only which text each edit replaced on its disk.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { DirectoryUpdate } from '../../src/folders/map/directories.ts'
 import { forgetVersions } from '../../src/folders/map/join.ts'
@@ -74,7 +74,7 @@ async function meet(all: Machine[], order: readonly number[]): Promise<void> {
 test('machines converge after any edits and any order of joins, and no text is lost', async () => {
   const orders = fc.uniqueArray(at, { minLength: machines, maxLength: machines })
   await fc.assert(
-    fc.asyncProperty(steps, orders, async (steps, order) => {
+    fc.property(steps, orders, async (steps, order) => {
       const blocks = new MemoryBlocks()
       const all = Array.from({ length: machines }, (_, index) => new Machine(`m${index}`, blocks))
       const oracle = new Oracle()
@@ -110,7 +110,7 @@ test('a folder can be restored to any earlier time, whatever has changed since',
     { minLength: 1, maxLength: 25 },
   )
   await fc.assert(
-    fc.asyncProperty(alone, fc.nat(), async (steps, chosen) => {
+    fc.property(alone, fc.nat(), async (steps, chosen) => {
       const machine = new Machine('m')
       const trees: { atMs: number; tree: Record<string, string> }[] = []
       for (const [index, step] of steps.entries()) {

@@ -1,7 +1,7 @@
 // The plan for ignored files of moved directories: it loses nothing, shares nothing, and leaves nothing behind needlessly.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Follower, planMoves } from '../../src/folders/moves/plan.ts'
 
 const movable = {

@@ -1,7 +1,7 @@
 // Unit tests of the tree of blocks that stores the rows of one directory.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { codecs } from '../../src/core/block.ts'
 import { emptyRow } from '../../src/folders/map/entries.ts'
 import { inTreeOrder, Nodes } from '../../src/folders/map/nodes.ts'
@@ -33,7 +33,7 @@ test('the differences between two trees of any shape are found, each name once',
   }
   const some = fc.array(fc.tuple(fc.nat(400), fc.nat(2)), { maxLength: 3 })
   await fc.assert(
-    fc.asyncProperty(tree, tree, some, async (one, other, few) => {
+    fc.property(tree, tree, some, async (one, other, few) => {
       await isTrue(one, other)
       const changed = few.map(([name, count]) => [`${name}`.padEnd(250, '.'), rowOf(count)])
       await isTrue(one, { ...one, ...Object.fromEntries(changed) })

@@ -1,7 +1,7 @@
 // When a push may delay the groups of a folder.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { planPush } from '../../src/folders/replication/push-plan.ts'
 
 const member = fc.record({
@@ -11,7 +11,7 @@ const member = fc.record({
   holds: fc.boolean(),
 })
 
-test('a push reaches every online holder, and makes as many copies as an append could', () => {
+test('a push reaches every online holder, and makes as many copies as an append could', async () => {
   let plans = 0
   const check = (drawn, copies) => {
     const members = drawn.map((one, at) => ({ ...one, peer: `${at}`, state: 'joined', capacity: 1 }))
@@ -32,7 +32,7 @@ test('a push reaches every online holder, and makes as many copies as an append 
     assert.ok(plan.targets.length >= Math.max(1, Math.min(copies - 1, present.length)))
     assert.equal(plan.reachesAll, plan.targets.length === members.length - 1)
   }
-  fc.assert(fc.property(fc.array(member, { maxLength: 5 }), fc.integer({ min: 1, max: 4 }), check), {
+  await fc.assert(fc.property(fc.array(member, { maxLength: 5 }), fc.integer({ min: 1, max: 4 }), check), {
     seed: 1,
     numRuns: 1_000,
   })

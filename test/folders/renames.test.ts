@@ -1,7 +1,7 @@
 // Renames in the map: random histories converge and keep every edit, and a query reads little of a large folder.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { followRenames } from '../../src/folders/map/follow-renames.ts'
 import { historyOf } from '../../src/folders/map/history.ts'
 import { Nodes } from '../../src/folders/map/nodes.ts'
@@ -102,7 +102,7 @@ test('after any renames all machines agree, and every text that no user replaced
     ['rename', 2, 'd/z', 'e/z'],
   ]
   for (const steps of [chained, converging]) await run(steps)
-  await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 16 }), run), { numRuns: 50 })
+  await fc.assert(fc.property(fc.array(step, { minLength: 4, maxLength: 16 }), run), { numRuns: 50 })
 })
 
 for (const order of ['edit', 'rename'])

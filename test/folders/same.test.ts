@@ -1,7 +1,7 @@
 // Comparing rows field by field gives the same result as comparing their encodings.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Block, codecs } from '../../src/core/block.ts'
 import { rowBytes } from '../../src/folders/map/encoding.ts'
 import { isSameRow } from '../../src/folders/map/same.ts'
@@ -41,8 +41,8 @@ const changed = fc.tuple(row, row, fc.nat(), fc.nat()).map(([a, b, part, at]): [
   return [a, { ...a, [key]: b[key] }]
 })
 
-test('two rows are equal if their encodings are', () => {
+test('two rows are equal if their encodings are', async () => {
   const bytes = (row: Row) => Buffer.from(rowBytes.encode(['name', row])).toString('hex')
   const check = ([a, b]: [Row, Row]) => assert.equal(isSameRow(a, b), bytes(a) === bytes(b))
-  fc.assert(fc.property(fc.oneof(changed, fc.tuple(row, row)), check), { numRuns: 2_000 })
+  await fc.assert(fc.property(fc.oneof(changed, fc.tuple(row, row)), check), { numRuns: 2_000 })
 })

@@ -1,12 +1,12 @@
 // Reading the subpaths of a partial folder.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseSelection } from '../../src/folders/open/selection.ts'
 
 const covers = (paths: readonly string[], path: string) => paths.some((one) => `${path}/`.startsWith(`${one}/`))
 
-test('a selection covers the same paths as what was typed, with no entry inside another', () => {
+test('a selection covers the same paths as what was typed, with no entry inside another', async () => {
   const names = fc.array(fc.constantFrom('a', 'ab', 'a b', 'ä', '...'), { minLength: 1, maxLength: 3 })
   const typed = fc.tuple(fc.constantFrom('', './'), names, fc.constantFrom('/', '//', '/./'), fc.constantFrom('', '/'))
   const property = fc.property(fc.array(typed, { minLength: 1 }), names, (all, probe) => {
@@ -16,7 +16,7 @@ test('a selection covers the same paths as what was typed, with no entry inside 
     for (const [at, path] of selection.entries()) assert.ok(!covers(selection.toSpliced(at, 1), path))
     assert.deepEqual(parseSelection(selection.toReversed()), selection)
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  await fc.assert(property, { seed: 1, numRuns: 500 })
 })
 
 test('the top of the folder selects all of it', () => {

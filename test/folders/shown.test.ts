@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { nameBeside } from '../../src/folders/map/conflict-names.ts'
 import { emptyRow } from '../../src/folders/map/entries.ts'
 import { isShortName } from '../../src/folders/map/names.ts'
@@ -15,8 +15,8 @@ test('the extension stays at the end', () => {
   assert.equal(nameBeside('notes.txt', tail), `notes (${tail}).txt`)
 })
 
-test('a long name is truncated, wherever its last dot is', () => {
-  fc.assert(
+test('a long name is truncated, wherever its last dot is', async () => {
+  await fc.assert(
     fc.property(fc.nat(84), fc.constantFrom('aaa', '字'), (before, letters) => {
       const beside = nameBeside(`${letters.repeat(before)}.${letters.repeat(84 - before)}`, tail)
       assert.ok(isShortName(beside) && beside.includes(tail), beside)

@@ -5,7 +5,7 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { formatCosts, readCosts } from '../../tools/test-costs.ts'
 import { batchesOf } from '../../tools/test-files.ts'
 
@@ -56,9 +56,9 @@ test('a failure to load, set up or clean up fails the run, and not the next file
   assert.equal(status, 1)
 })
 
-test('batches have every file once, leave work for the other processes, and begin with the longest', () => {
+test('batches have every file once, leave work for the other processes, and begin with the longest', async () => {
   const file = fc.record({ seconds: fc.nat(30), isAlone: fc.boolean() })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(file, { size: 'medium' }), (all) => {
       const files = Object.keys(all)
       const how = { secondsOf: (at) => all[at].seconds, needsProcess: (at) => all[at].isAlone, concurrency: 4 }

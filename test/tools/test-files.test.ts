@@ -5,7 +5,7 @@ import { mkdir, mkdtempDisposable, readdir, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import slowFiles from '../../tools/slow-tests.json' with { type: 'json' }
 import { testFiles } from '../../tools/test-files.ts'
 
@@ -65,7 +65,7 @@ test('an unhandled rejection fails its file and shows where it came from', async
 
 test('a property without a seed gets the same cases every time', {
   skip: !process.env.npm_lifecycle_event && 'needs npm test',
-}, () => {
-  const seedOf = () => fc.check(fc.property(fc.nat(), () => true)).seed
-  assert.equal(seedOf(), seedOf())
+}, async () => {
+  const cases = () => fc.sample(fc.nat())
+  assert.deepEqual(await cases(), await cases())
 })

@@ -156,7 +156,7 @@ function decodeFetch(value: Uint8Array): { untilMs: number; root: CID } {
 }
 
 function* keysIn(value: Uint8Array): Generator<Uint8Array> {
-  for (let at = 0; at < value.byteLength; ) {
+  for (let at = 0; at < value.byteLength;) {
     const { value: length, next } = readVarint(value, at)
     at = next + length
     yield value.subarray(next, at)

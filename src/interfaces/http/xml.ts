@@ -1,5 +1,5 @@
 // XML for the protocol adapters: a bounded parser for request bodies, and a writer that escapes all text.
-import sax from 'sax'
+import sax, { type QualifiedTag } from 'sax'
 import { CodedError } from '../../base/errors.ts'
 
 export class XmlError extends CodedError<'XML_INVALID' | 'XML_TOO_LARGE'> {}
@@ -57,14 +57,14 @@ export function parseXml(bytes: Uint8Array, limits: XmlLimits): XmlElement {
     throw invalid('a DOCTYPE or other declaration is not allowed')
   }
 
-  const parser = sax.parser(true, { xmlns: true, strictEntities: true } as sax.SAXOptions)
+  const parser = sax.parser(true, { xmlns: true, strictEntities: true })
   parser.onerror = ({ message }) => {
     throw invalid(message.split('\n')[0]!.slice(0, 100))
   }
   parser.ondoctype = refuseDeclaration
   parser.onsgmldeclaration = refuseDeclaration
   parser.onattribute = () => tree.countItem()
-  parser.onopentag = (tag) => tree.open(tag as sax.QualifiedTag)
+  parser.onopentag = (tag) => tree.open(tag)
   parser.onclosetag = () => tree.close()
   parser.ontext = (text) => tree.addText(text)
   parser.oncdata = (text) => tree.addText(text)
@@ -93,7 +93,7 @@ class TreeBuilder {
     if (this.#itemCount > elementsMax) throw tooLarge(`${elementsMax} elements and attributes`)
   }
 
-  open(tag: sax.QualifiedTag): void {
+  open(tag: QualifiedTag): void {
     const { depthMax } = this.#limits
     this.countItem()
     if (this.#open.length >= depthMax) throw tooLarge(`${depthMax} levels`)
@@ -140,7 +140,7 @@ function decode(bytes: Uint8Array): string {
 }
 
 /** Applies the rules for namespaces that sax does not check. */
-function elementOf(tag: sax.QualifiedTag): Omit<XmlElement, 'children'> {
+function elementOf(tag: QualifiedTag): Omit<XmlElement, 'children'> {
   const all = Object.values(tag.attributes)
   for (const { name } of [tag, ...all]) {
     if (!qualifiedName.test(name)) throw invalid('a name is malformed')

@@ -23,9 +23,7 @@ import { contentKey, type Step } from './swarm-plan.ts'
 
 /** The result of a step. */
 export type Outcome =
-  | { do: 'start'; peer: PeerId; address: string; tookMs: number }
-  | { do: 'kill'; peer: PeerId }
-  | AskOutcome
+  { do: 'start'; peer: PeerId; address: string; tookMs: number } | { do: 'kill'; peer: PeerId } | AskOutcome
 
 export interface AskOutcome {
   do: 'announce' | 'find' | 'closest'

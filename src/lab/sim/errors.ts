@@ -3,11 +3,6 @@
 import { CodedError } from '../../base/errors.ts'
 
 export type SimErrorCode =
-  | 'DIAL_FAILED'
-  | 'GOSSIP_TOO_LARGE'
-  | 'NOT_TAKEN'
-  | 'PROTOCOL_UNSUPPORTED'
-  | 'STORE_FULL'
-  | 'STREAM_BROKEN'
+  'DIAL_FAILED' | 'GOSSIP_TOO_LARGE' | 'NOT_TAKEN' | 'PROTOCOL_UNSUPPORTED' | 'STORE_FULL' | 'STREAM_BROKEN'
 
 export class SimError extends CodedError<SimErrorCode> {}

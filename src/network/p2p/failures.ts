@@ -79,7 +79,7 @@ function dialReason(error: unknown): string {
   if (isFailedQuery) return reasonsByCode.EAI_AGAIN!
 
   if (/could not negotiate|not admitted/.test(message)) return otherNetworkReason
-  if (/does not match expected remote identity key/.test(message)) return anotherPeer
+  if (/does not match expected remote peer id/.test(message)) return anotherPeer
   if (/dial self/i.test(message)) return itself
   if (name === 'EncryptionFailedError' || name === 'MuxerUnavailableError') return handshakeReason(message)
 

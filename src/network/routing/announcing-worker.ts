@@ -65,7 +65,8 @@ export class AnnouncingWorker extends WakeableWorker {
     if (!firstDueRoot) return this.#waitForNextDue(nowMs)
 
     this.isWaitingForServer = dht.size() === 0
-    if (this.isWaitingForServer) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
+    if (this.isWaitingForServer)
+      return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
 
     try {
       this.#currentActivity = 'looking for servers'

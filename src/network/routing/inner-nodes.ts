@@ -120,7 +120,7 @@ export class InnerNodes extends WakeableWorker {
   async *roots(signal: AbortSignal): AsyncGenerator<CID> {
     const { table, clock } = this.#deps
 
-    for (let from = 'top/'; ; ) {
+    for (let from = 'top/'; ;) {
       const rows = [...table.range({ from, to: 'top0', limit: rootsPerSlice })]
       for (const [, value] of rows) yield decode<Top>(value)[0]
       if (rows.length < rootsPerSlice) return

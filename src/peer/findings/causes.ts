@@ -76,14 +76,7 @@ export type IpnsCause = 'ipnsKeySingle' | 'ipnsExpired' | 'ipnsUnkept'
 export const isAboutIpns = ({ cause }: { cause: string }): boolean => cause.startsWith('ipns')
 
 export type CopiesCause =
-  | 'uncounted'
-  | 'onlyStorage'
-  | 'sparse'
-  | 'onlyMachine'
-  | 'blocked'
-  | 'single'
-  | 'copying'
-  | 'awaited'
+  'uncounted' | 'onlyStorage' | 'sparse' | 'onlyMachine' | 'blocked' | 'single' | 'copying' | 'awaited'
 
 /** Files on a disk that are not in the folder. `paths` may list only the first few. */
 export interface UnsharedFiles {

@@ -7,7 +7,7 @@ import { chmod, mkdir, open, rm, stat, symlink, writeFile } from 'node:fs/promis
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { addPath, addStream, discardingWriter } from '../../../src/content/files/add/add.ts'
 import { ignoring } from '../../../src/content/files/add/ignore.ts'
 import { Total } from '../../../src/content/files/add/total.ts'
@@ -35,7 +35,7 @@ test('any tree has the CID that ipfs-unixfs-importer gives it', async (context) 
   let runs = 0
   for (const profile of [tinyV1, tinyV0])
     await fc.assert(
-      fc.asyncProperty(anyFolder, async (folder) => {
+      fc.property(anyFolder, async (folder) => {
         const path = join(home, `tree-${runs++}`)
         await makeTree(path, { folder })
         const blocks = new MemoryBlocks()

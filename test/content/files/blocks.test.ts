@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagJson from '@ipld/dag-json'
 import * as dagPb from '@ipld/dag-pb'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { importBytes } from 'ipfs-unixfs-importer'
 import type { CID } from 'multiformats/cid'
 import { addStream, discardingWriter } from '../../../src/content/files/add/add.ts'
@@ -24,8 +24,8 @@ const anyLink = fc.record({
   tsize: fc.nat(),
 })
 
-test('dag-pb decodes to what was encoded', () => {
-  fc.assert(
+test('dag-pb decodes to what was encoded', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), fc.array(anyLink), (data, links) => {
       const sorted = links.toSorted(byNameBytes)
       const node = decodePb(encodePb(data, sorted))
@@ -38,8 +38,8 @@ test('dag-pb decodes to what was encoded', () => {
   )
 })
 
-test('decoding dag-pb with a name prefix omits the other links', () => {
-  fc.assert(
+test('decoding dag-pb with a name prefix omits the other links', async () => {
+  await fc.assert(
     fc.property(fc.array(anyLink), fc.string({ unit: 'binary', maxLength: 2 }), (links, begins) => {
       const bytes = encodePb(new Uint8Array(0), links.toSorted(byNameBytes))
       const all = decodePb(bytes).links
@@ -51,7 +51,7 @@ test('decoding dag-pb with a name prefix omits the other links', () => {
   )
 })
 
-test('damaged dag-pb is refused exactly when @ipld/dag-pb refuses it', () => {
+test('damaged dag-pb is refused exactly when @ipld/dag-pb refuses it', async () => {
   const valid = encodePb(new Uint8Array([1]), [{ name: 'a', cid: leaf('a'), tsize: 300 }])
   const outcome = (decode: () => { links: CID[] }) => {
     try {
@@ -61,7 +61,7 @@ test('damaged dag-pb is refused exactly when @ipld/dag-pb refuses it', () => {
     }
   }
   const change = fc.tuple(fc.nat(valid.length - 1), fc.nat(255), fc.nat(2))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 3 }), (changes) => {
       const bytes = [...valid]
       for (const [at, byte, kind] of changes) bytes.splice(at, kind === 0 ? 0 : 1, ...(kind === 2 ? [] : [byte]))
@@ -97,8 +97,8 @@ test('links of other codecs and of damaged blocks are errors', () => {
   assert.throws(() => linksOf(Block.of(codecs.dagCbor, nested)), { code: 'DAG_INVALID' })
 })
 
-test('arbitrary bytes give either links or a coded error', () => {
-  fc.assert(
+test('arbitrary bytes give either links or a coded error', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), fc.constantFrom(codecs.dagPb, codecs.dagCbor), (bytes, codec) => {
       try {
         linksOf(Block.of(codec, bytes))
@@ -109,8 +109,8 @@ test('arbitrary bytes give either links or a coded error', () => {
   )
 })
 
-test('names are ordered by their UTF-8 bytes', () => {
-  fc.assert(
+test('names are ordered by their UTF-8 bytes', async () => {
+  await fc.assert(
     fc.property(anyName, anyName, (one, other) => {
       const ours = Math.sign(byNameBytes({ name: one }, { name: other }))
       assert.equal(ours, Buffer.compare(Buffer.from(one), Buffer.from(other)))
@@ -122,7 +122,7 @@ test('names are ordered by their UTF-8 bytes', () => {
 test('files have the CIDs of ipfs-unixfs-importer, whatever their size and the pieces they come in', async () => {
   for (const profile of [tinyV1, tinyV0])
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 4 }), async (pieces) => {
+      fc.property(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 4 }), async (pieces) => {
         async function* stream() {
           yield* pieces
         }
@@ -154,7 +154,7 @@ test('directories around a small threshold have the CIDs of ipfs-unixfs-importer
   const sizes = { blocks: 0, hamts: 0 }
   for (const base of [tinyV1, tinyV0])
     await fc.assert(
-      fc.asyncProperty(fc.uniqueArray(anyName, { maxLength: 60, size: 'max' }), async (names) => {
+      fc.property(fc.uniqueArray(anyName, { maxLength: 60, size: 'max' }), async (names) => {
         const profile = { ...base, shardAboveBytes: 700 }
         const file = Buffer.from('x')
         const entry = partOf(leafBlock(profile, file), 1)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CarReader, CarWriter } from '@ipld/car'
 import * as dagCbor from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { CodedError } from '../../../src/base/errors.ts'
@@ -148,7 +148,7 @@ test('a CAR that is cut off anywhere is an error that says after how many bytes'
   const { car, blocks } = await sample()
   const ends = new Set<number>()
   // Between two blocks a cut cannot be seen: the format has no end mark.
-  for (let at = 0; at < car.byteLength; ) {
+  for (let at = 0; at < car.byteLength;) {
     const { value, next } = readVarint(car, at)
     at = next + value
     ends.add(at)
@@ -267,18 +267,14 @@ test('arbitrary bytes and damaged CARs either import or give a coded error', asy
       assert.ok(error instanceof CodedError, String(error))
     }
   }
-  await fc.assert(fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), expected), { numRuns: 500 })
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), expected), { numRuns: 500 })
   const change = fc.record({ at: fc.nat(car.byteLength + 70), byte: fc.nat(255) })
   await fc.assert(
-    fc.asyncProperty(
-      fc.constantFrom(car, version2(car)),
-      fc.array(change, { maxLength: 4 }),
-      async (whole, changes) => {
-        const bytes = Buffer.from(whole)
-        for (const { at, byte } of changes) if (at < bytes.byteLength) bytes[at] = byte
-        await expected(bytes)
-      },
-    ),
+    fc.property(fc.constantFrom(car, version2(car)), fc.array(change, { maxLength: 4 }), async (whole, changes) => {
+      const bytes = Buffer.from(whole)
+      for (const { at, byte } of changes) if (at < bytes.byteLength) bytes[at] = byte
+      await expected(bytes)
+    }),
     { numRuns: 500 },
   )
 })

@@ -1,7 +1,7 @@
 // Incremental changes of sharded directories. After any changes, the result equals a full rebuild.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { exporter } from 'ipfs-unixfs-exporter'
 import { importer } from 'ipfs-unixfs-importer'
 import type { CID } from 'multiformats/cid'
@@ -46,7 +46,7 @@ test('an incrementally changed directory equals a rebuilt one', async () => {
   const rounds = fc.array(fc.array(entry, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 8 })
   let inPlace = 0
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.subarray(names, { minLength: 8 }),
       rounds,
       fc.constantFrom(...profiles),

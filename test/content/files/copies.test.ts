@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import * as dagPb from '@ipld/dag-pb'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { UnixFS } from 'ipfs-unixfs'
 import { discardingWriter } from '../../../src/content/files/add/add.ts'
 import { addUpload } from '../../../src/content/files/add/upload.ts'
@@ -53,13 +53,13 @@ async function upload(writer, files: [string, Uint8Array][], profile = unixfsV0)
   return root.cid
 }
 
-test('a dag-pb leaf has the bytes that the libraries give it', () => {
+test('a dag-pb leaf has the bytes that the libraries give it', async () => {
   const isSame = (sizeBytes: number, isTrickle: boolean) => {
     const data = content.subarray(0, sizeBytes)
     const Data = new UnixFS({ type: isTrickle ? 'raw' : 'file', data }).marshal()
     return Buffer.compare(leafBlock({ ...unixfsV0, isTrickle }, data).bytes, dagPb.encode({ Data, Links: [] })) === 0
   }
-  fc.assert(fc.property(fc.oneof(fc.nat(200), fc.nat(300_000)), fc.boolean(), isSame), { examples: [[0, false]] })
+  await fc.assert(fc.property(fc.oneof(fc.nat(200), fc.nat(300_000)), fc.boolean(), isSame), { examples: [[0, false]] })
 })
 
 for (const rawLeaves of [false, true])

@@ -1,7 +1,7 @@
 // The size of a DAG that extends earlier ones is never understated, stays close, and costs only the new nodes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { measureDag } from '../../../src/content/files/read/dag.ts'
 import { DagSizes } from '../../../src/content/files/read/dag-sizes.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -30,7 +30,7 @@ test('no size is understated, whatever the DAGs share', async () => {
   const node = fc.record({ back: fc.array(fc.nat(40), { maxLength: 4 }), leaves: fc.nat(40), isMeasured: fc.boolean() })
 
   await fc.assert(
-    fc.asyncProperty(fc.array(node, { maxLength: 40, size: 'max' }), async (nodes) => {
+    fc.property(fc.array(node, { maxLength: 40, size: 'max' }), async (nodes) => {
       const blocks = new Blocks()
       const sizes = new DagSizes()
       const made = [blocks.leaf(5_000)]

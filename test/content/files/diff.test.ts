@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { systemClock } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -135,7 +135,7 @@ test('after random edits, the diff is that of the disk, and every way to update 
   const home = await temporaryFolder(context)
   let runs = 0
 
-  const property = fc.asyncProperty(fc.constantFrom(...profiles), anyHistory, async (profile, [{ folder }, rounds]) => {
+  const property = fc.property(fc.constantFrom(...profiles), anyHistory, async (profile, [{ folder }, rounds]) => {
     const site = new Site(join(home, `${runs++}`))
     await mkdir(site.home)
     const first = await site.add(folder, { profile })

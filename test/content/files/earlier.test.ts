@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { appendFile, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { markAt } from '../../../src/content/files/system/disk.ts'
@@ -134,7 +134,7 @@ test('after any sequence of sources, the directory has the last one plus the fil
     })
   let runs = 0
   await fc.assert(
-    fc.asyncProperty(fc.array(folder, { minLength: 1, maxLength: 4 }).filter(fits), async (sources) => {
+    fc.property(fc.array(folder, { minLength: 1, maxLength: 4 }).filter(fits), async (sources) => {
       const place = join(home, `${runs++}`)
       await mkdir(place)
       const copy = new Copy(place)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { walkPath } from 'ipfs-unixfs-exporter'
 import { importer } from 'ipfs-unixfs-importer'
 import type { CID } from 'multiformats/cid'
@@ -54,7 +54,7 @@ test('any tree is listed, and every path in it is found', async (context) => {
   let runs = 0
   for (const base of [tinyV1, tinyV0])
     await fc.assert(
-      fc.asyncProperty(anyFolder, fc.constantFrom(50, 262_144), async (folder, shardAboveBytes) => {
+      fc.property(anyFolder, fc.constantFrom(50, 262_144), async (folder, shardAboveBytes) => {
         const path = join(home, `tree-${runs++}`)
         await makeTree(path, { folder })
         const blocks = new MemoryBlocks()
@@ -97,7 +97,7 @@ test('ipfs-unixfs-exporter finds the entries of our sharded directories', async 
     },
   }
   await fc.assert(
-    fc.asyncProperty(fc.uniqueArray(anyName, { minLength: 1, maxLength: 40, size: 'max' }), async (names) => {
+    fc.property(fc.uniqueArray(anyName, { minLength: 1, maxLength: 40, size: 'max' }), async (names) => {
       const cid = await folderOf(blocks, names, 50)
       // Their path parser is not for every name.
       const name = names.find((name) => /^[\p{L}\d]+$/u.test(name))

@@ -1,7 +1,7 @@
 // Lanes and slots: how many at a time, in what order, and that nothing runs on after a failure.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Slots } from '../../../src/base/slots.ts'
 import { Lanes } from '../../../src/content/files/lanes.ts'
 
@@ -56,7 +56,7 @@ test('a producer that fails by itself waits for its tasks too', async () => {
 
 test('slots are never overdrawn, and all requests are served in order', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.integer({ min: 1, max: 12 }), { maxLength: 30 }), async (amounts) => {
+    fc.property(fc.array(fc.integer({ min: 1, max: 12 }), { maxLength: 30 }), async (amounts) => {
       const slots = new Slots(10)
       let used = 0
       const served: number[] = []

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { scanCborLinks } from '../../../src/content/files/unixfs/cbor-links.ts'
@@ -51,14 +51,14 @@ function assertSame(codec: number, valid: Uint8Array, changes: number[][], refer
   assert.deepEqual(linksOf(block, { skipRaw: true }).map(String), nodes.map(String))
 }
 
-test('scanning DAG-CBOR finds the links and errors that decoding finds', () => {
+test('scanning DAG-CBOR finds the links and errors that decoding finds', async () => {
   let scanned = 0
   const property = fc.property(value, damage, (value, changes) => {
     const bytes = dagCbor.encode(value)
     if (scanCborLinks(bytes, false)?.length) scanned++
     assertSame(codecs.dagCbor, bytes, changes, (bytes) => cidsIn(decodeCbor(bytes)))
   })
-  fc.assert(property, { numRuns: 5_000, seed: 1 })
+  await fc.assert(property, { numRuns: 5_000, seed: 1 })
   assert.ok(scanned > 500, `${scanned} blocks with links took the fast path`)
 })
 
@@ -66,7 +66,7 @@ test('duplicate keys and padded numbers are left to the decoder', () => {
   for (const hex of ['a2616101616102', '1801']) assert.equal(scanCborLinks(Buffer.from(hex, 'hex'), false), undefined)
 })
 
-test('the links of a dag-pb node are those of its decoded form', () => {
+test('the links of a dag-pb node are those of its decoded form', async () => {
   const property = fc.property(fc.array(cid), damage, (cids, changes) => {
     const bytes = encodePb(
       Uint8Array.of(8, 1),
@@ -74,5 +74,5 @@ test('the links of a dag-pb node are those of its decoded form', () => {
     )
     assertSame(codecs.dagPb, bytes, changes, (bytes) => decodePb(bytes).links.map(({ cid }) => cid))
   })
-  fc.assert(property, { numRuns: 2_000, seed: 1 })
+  await fc.assert(property, { numRuns: 2_000, seed: 1 })
 })

@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemClock } from '../../../src/base/clock.ts'
 import { bytesOfName, nameOfBytes, percentDecoded, percentEncoded } from '../../../src/base/name-bytes.ts'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -30,14 +30,14 @@ async function latin1Folder(...names: string[]) {
 const both = await latin1Folder('d1s', 'd2s', 'plain')
 const onlySecond = await latin1Folder('d2s', 'plain')
 
-test('any bytes survive as a name, and in a URL', () => {
+test('any bytes survive as a name, and in a URL', async () => {
   const piece = fc.oneof(fc.uint8Array({ maxLength: 3 }), fc.string({ unit: 'binary', maxLength: 2 }))
   const property = fc.property(fc.array(piece), (pieces) => {
     const bytes = Buffer.concat(pieces.map((one) => Buffer.from(one)))
     const name = nameOfBytes(bytes)
     assert.deepEqual([bytesOfName(name), percentDecoded(percentEncoded(name))], [bytes, name])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('a diff tells them apart, and prints the byte', async () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { fillWhole } from '../../../src/content/files/write/temporary.ts'
 import { temporaryFolder } from './trees.ts'
@@ -23,7 +23,7 @@ test('parts in any order make the file', async (context) => {
   // The one kind of memory whose address is known.
   const memory = new Uint8Array(new WebAssembly.Memory({ initial: 64 }).buffer)
   await fc.assert(
-    fc.asyncProperty(parts, async (shape) => {
+    fc.property(parts, async (shape) => {
       const whole = Buffer.from(random.bytes(shape.reduce((sum, { length }) => sum + length, 0)))
       let [offset, place] = [0, 0]
       const pieces = shape.map(({ length, order, isAligned }) => {

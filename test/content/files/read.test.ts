@@ -2,7 +2,7 @@
 // with wrong sizes, wrong types or excessive depth are errors.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { exporter } from 'ipfs-unixfs-exporter'
 import { importBytes } from 'ipfs-unixfs-importer'
 import { trickle } from 'ipfs-unixfs-importer/layout'
@@ -32,7 +32,7 @@ const counting = (length: number) => Uint8Array.from({ length }, (_, index) => i
 test('any range is what slice gives', async () => {
   for (const profile of [tinyV1, tinyV0])
     await fc.assert(
-      fc.asyncProperty(fc.nat(400), fc.nat(450), fc.option(fc.nat(450)), async (size, offset, length) => {
+      fc.property(fc.nat(400), fc.nat(450), fc.option(fc.nat(450)), async (size, offset, length) => {
         const blocks = new MemoryBlocks()
         const bytes = counting(size)
         const cid = await addBytes(blocks, bytes, profile)

@@ -1,7 +1,7 @@
 // Edits of a tree, against a model of its paths. The result must be what a fresh add of the model gives.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { addUpload } from '../../../src/content/files/add/upload.ts'
 import { entryOf, TreeEdit } from '../../../src/content/files/edit/tree-edit.ts'
 import { resolvePath } from '../../../src/content/files/read/resolve.ts'
@@ -104,7 +104,7 @@ for (const { name, ...rules } of [unixfsV1, unixfsV0])
     const seen = new Set()
 
     const rounds = fc.array(fc.array(anyChange, { maxLength: 6 }), { minLength: 4, maxLength: 8 })
-    const property = fc.asyncProperty(anyDirectory(anyNode), rounds, async (first, rounds) => {
+    const property = fc.property(anyDirectory(anyNode), rounds, async (first, rounds) => {
       const blocks = new MemoryBlocks()
       const add = (node) => added(blocks, profile, node)
       let model = first

@@ -6,7 +6,7 @@ import { chmodSync, existsSync, readdirSync, statSync } from 'node:fs'
 import { lstat, mkdir, readdir, readFile, readlink, rm, symlink, truncate, utimes, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
@@ -29,7 +29,7 @@ test('any tree comes back as it was', async (context) => {
   let runs = 0
   for (const profile of [tinyV1, tinyV0])
     await fc.assert(
-      fc.asyncProperty(anyFolder, async (folder) => {
+      fc.property(anyFolder, async (folder) => {
         const [from, to] = [join(home, `from-${runs}`), join(home, `to-${runs++}`)]
         await makeTree(from, { folder })
         const blocks = new MemoryBlocks()
@@ -273,8 +273,8 @@ test('temporary files of a killed process are removed, and those of running writ
   assert.deepEqual(readdirSync(home).sort(), [names.alive, names.user, 'sub'].sort())
 })
 
-test('temporary names fit, whatever the name', () => {
-  fc.assert(
+test('temporary names fit, whatever the name', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme', minLength: 1, maxLength: 255 }), (name) => {
       const temporary = basename(temporaryPath(`/x/${name.replaceAll('/', '_')}`, random))
       assert.ok(Buffer.byteLength(temporary) <= 255)

@@ -1,7 +1,7 @@
 // The pure decisions about locks: merging notices never shortens one, and no clock ends a lock early.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { lockLimits } from '../../../src/content/pins/locks/limits.ts'
 import { inherited, mergeNotices, outlasts, suffices } from '../../../src/content/pins/locks/notices.ts'
 import { isReleased, remainingMs } from '../../../src/content/pins/locks/rules.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { Holdings } from '../../../src/content/pins/holder/holdings.ts'
 import { encodePin, pinKey } from '../../../src/content/pins/pin.ts'
@@ -141,7 +141,7 @@ test('a replica stays, with its row, if custody cannot take it over', async () =
   assert.equal((await machine(disk)).holdings.get(key).isHeld, true)
 })
 
-test('only a user of this machine gets past custody, and only a proof of the same replica can count as a move', () => {
+test('only a user of this machine gets past custody, and only a proof of the same replica can count as a move', async () => {
   const cids = fc.constantFrom(root, other)
   const reasons = fc.record({
     kind: fc.constantFrom(...kinds),
@@ -151,7 +151,7 @@ test('only a user of this machine gets past custody, and only a proof of the sam
     isExtension: fc.boolean(),
     isVoluntary: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom('replica', 'own', 'written'), reasons, (copy, reason) => {
       const { locks, custody } = protectionOf(copy, root, reason)
       assert.equal(custody === undefined, reason.isVoluntary)

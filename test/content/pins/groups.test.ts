@@ -1,7 +1,7 @@
 // The pure parts of groups: manifests, the block index, merging records, placement, and what reports add up to.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemClock } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
@@ -25,7 +25,7 @@ import { BlockIndex } from '../../../src/core/block-index.ts'
 import { encodeCbor } from '../../../src/core/cbor.ts'
 import { walkBlocks } from '../../../src/core/walk.ts'
 
-const holds = (arbitrary, check, numRuns = 50) => fc.assert(fc.asyncProperty(arbitrary, check), { seed: 1, numRuns })
+const holds = (arbitrary, check, numRuns = 50) => fc.assert(fc.property(arbitrary, check), { seed: 1, numRuns })
 const leaf = (number) => Block.of(codecs.raw, Buffer.from(`block ${number}`))
 const entries = (from, count) => Array.from({ length: count }, (_, at) => entryOf(leaf(from + at).cid, from + at))
 const sizes = (some) => some.map(({ sizeBytes }) => sizeBytes)

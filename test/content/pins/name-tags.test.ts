@@ -41,7 +41,7 @@ test('named content always has a request, and in the end nothing else has one', 
     const world = { value: undefined, version: 0, requests: [new Set(), new Set()] }
     const running = []
 
-    for (let left = 12; left > 0 || running.length > 0; ) {
+    for (let left = 12; left > 0 || running.length > 0;) {
       if (left > 0 && (running.length === 0 || random.unit() < 0.2)) {
         running.push(write(world, below(2), random))
         left--

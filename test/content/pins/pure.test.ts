@@ -2,7 +2,7 @@
 // are tested against naive oracles and with malformed input.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { silentLog } from '../../../src/base/log.ts'
 import { chooseHolders, isEven } from '../../../src/content/pins/choose.ts'
 import { ClusterTime } from '../../../src/content/pins/cluster-time.ts'
@@ -35,8 +35,8 @@ const walkArb = fc.uniqueArray(fc.record({ peer: fc.constantFrom(...peers), zone
   selector: ({ peer }) => peer,
 })
 
-test('holders are spread over zones as evenly as can be, and come in the order of the walk', () => {
-  fc.assert(
+test('holders are spread over zones as evenly as can be, and come in the order of the walk', async () => {
+  await fc.assert(
     fc.property(walkArb, fc.integer({ min: 1, max: 8 }), (walk, copies) => {
       const chosen = chooseHolders(walk, copies)
       assert.equal(chosen.length, Math.min(copies, walk.length))
@@ -57,16 +57,16 @@ test('holders are spread over zones as evenly as can be, and come in the order o
   )
 })
 
-test('the holders for fewer copies are a prefix of those for more', () => {
-  fc.assert(
+test('the holders for fewer copies are a prefix of those for more', async () => {
+  await fc.assert(
     fc.property(walkArb, fc.integer({ min: 1, max: 7 }), (walk, copies) => {
       assert.deepEqual(chooseHolders(walk, copies), chooseHolders(walk, copies + 1).slice(0, copies))
     }),
   )
 })
 
-test('holders that are spread evenly over the zones are the same whether the walk goes on or not', () => {
-  fc.assert(
+test('holders that are spread evenly over the zones are the same whether the walk goes on or not', async () => {
+  await fc.assert(
     fc.property(walkArb, fc.integer({ min: 1, max: 8 }), fc.integer({ min: 1, max: 5 }), (walk, length, copies) => {
       const chosen = chooseHolders(walk.slice(0, length), copies)
       const zoneOf = (peer: PeerId) => walk.find((one) => one.peer === peer)!.zone
@@ -104,8 +104,8 @@ const situationArb: fc.Arbitrary<Situation & { held: Set<PeerId> }> = fc
     return { walk, named, copies, sees, standing, held }
   })
 
-test('a plan never removes a copy before every target has one', () => {
-  fc.assert(
+test('a plan never removes a copy before every target has one', async () => {
+  await fc.assert(
     fc.property(situationArb, (situation) => {
       const { named, standing, sees, copies, held } = situation
       const { target, toAdd, toRemove, isHeld } = planPin(situation)
@@ -123,8 +123,8 @@ test('a plan never removes a copy before every target has one', () => {
   )
 })
 
-test('repeated plans converge on as many copies as possible', () => {
-  fc.assert(
+test('repeated plans converge on as many copies as possible', async () => {
+  await fc.assert(
     fc.property(situationArb, (situation) => {
       const held = new Set(situation.held)
       const standing = (peer: PeerId) => ({ ...situation.standing(peer), holds: held.has(peer) })
@@ -199,8 +199,8 @@ const pinArb: fc.Arbitrary<Pin> = fc
   )
 const byOf = (id: string) => peers['abcd'.indexOf(id)]!
 
-test('values of one record are merged the same in any order and however often, and what ended stays ended', () => {
-  fc.assert(
+test('values of one record are merged the same in any order and however often, and what ended stays ended', async () => {
+  await fc.assert(
     fc.property(pinArb, pinArb, pinArb, (a, b, c) => {
       assert.deepEqual(mergePins(a, b), mergePins(b, a))
       assert.deepEqual(mergePins(mergePins(a, b), c), mergePins(a, mergePins(b, c)))
@@ -245,16 +245,16 @@ test('a value is decoded once for all its readers, and is still refused under an
   assert.equal(read(pinKey(otherBlock)), undefined)
 })
 
-test('a pin survives encoding and decoding, and malformed bytes are refused', () => {
-  fc.assert(fc.property(pinArb, (pin) => assert.deepEqual(decodePin(encodePin(pin)), pin)))
-  fc.assert(
+test('a pin survives encoding and decoding, and malformed bytes are refused', async () => {
+  await fc.assert(fc.property(pinArb, (pin) => assert.deepEqual(decodePin(encodePin(pin)), pin)))
+  await fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       assert.throws(() => decodePin(bytes), { code: 'PIN_INVALID' })
     }),
   )
 })
 
-test('messages survive encoding and decoding, and malformed ones are refused cleanly', () => {
+test('messages survive encoding and decoding, and malformed ones are refused cleanly', async () => {
   const pin = encodePin({ cid, sizeBytes: 5, pinRequests: [], ended: [], holders: ['A' as PeerId] })
   const all: Request[] = [
     { kind: 'hold', pins: [{ key: 'pin/x', pin, others: 2, from: ['B' as PeerId], again: true }] },
@@ -310,7 +310,7 @@ test('messages survive encoding and decoding, and malformed ones are refused cle
     { ...head, kind: 'noted' as const, level: 1, freeBytes: 9, storedBytes: 11, isDamaged: true },
   ])
     assert.deepEqual(answers.decode(answers.encode(answer)), answer)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(all.length - 1), fc.nat(), (noise, which, at) => {
       const good = requests.encode(all[which]!)
       const bad = Uint8Array.from(good)

@@ -1,7 +1,7 @@
 // The order and the batches in which a holder fetches.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FetchQueue } from '../../../src/content/pins/holder/queue.ts'
 import { smallPins } from '../../../src/content/pins/small-pins.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -22,7 +22,7 @@ function batchesOf(missing) {
   return batches
 }
 
-test('every replica is fetched once, and only small ones share a bounded batch', () => {
+test('every replica is fetched once, and only small ones share a bounded batch', async () => {
   const kind = fc.record({
     sizeBytes: fc.constantFrom(1, 1024, limits.smallPinBytesMax, limits.smallPinBytesMax + 1),
     proven: fc.constantFrom([], ['source']),
@@ -40,7 +40,7 @@ test('every replica is fetched once, and only small ones share a bounded batch',
       assert.ok(batch.every(({ sizeBytes, state }) => sizeBytes <= limits.smallPinBytesMax && !state.isAlone))
     }
   })
-  fc.assert(property, { numRuns: 30 })
+  await fc.assert(property, { numRuns: 30 })
 })
 
 for (const sizeBytes of [2048, 1e9])

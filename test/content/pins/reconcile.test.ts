@@ -1,7 +1,7 @@
 // The decision about a machine's copies of one pin, for generated records and copies.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodePin, isTrash, pinKey } from '../../../src/content/pins/pin.ts'
 import { decide, decideWithoutRecord } from '../../../src/content/pins/reconcile/decide.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -45,7 +45,7 @@ const copies = fc.record({
 const facts = fc.record({ isReplicated: fc.boolean(), isRequestedAgain: fc.boolean() })
 const runs = { seed: 1, numRuns: 2_000 }
 
-test('the last copy goes only with an audit, unless it is an unfinished copy of the trash', () => {
+test('the last copy goes only with an audit, unless it is an unfinished copy of the trash', async () => {
   let released = 0
   const property = fc.property(copies, pins, facts, (local, pin, known) => {
     const decision = decide(local, recordOf([encodePin(pin)]), known)
@@ -54,16 +54,16 @@ test('the last copy goes only with an audit, unless it is an unfinished copy of 
     const isExempt = local.replica?.wasHeld === false && isTrash(pin)
     assert.equal(decision.provenFor === undefined, isExempt)
   })
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
   assert.ok(released > 100)
 })
 
-test('a replica stays while its machine is a holder, is asked for it again, or the others are too few', () => {
+test('a replica stays while its machine is a holder, is asked for it again, or the others are too few', async () => {
   const property = fc.property(copies, pins, facts, (local, pin, known) => {
     const isNeeded = pin.pinRequests.length > 0 && !isTrash(pin) && (pin.holders.includes(self) || !known.isReplicated)
     if (isNeeded || known.isRequestedAgain) assert.ok(!decide(local, recordOf([encodePin(pin)]), known).replica)
   })
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })
 
 test('a request that the record lacks is published without replacing its label', () => {
@@ -78,19 +78,19 @@ test('a request that the record lacks is published without replacing its label',
   assert.equal(labelAfter(undefined), 'scan.pdf')
 })
 
-test('a record with a value that cannot be read changes nothing', () => {
+test('a record with a value that cannot be read changes nothing', async () => {
   const property = fc.property(copies, fc.array(pins, { maxLength: 1 }), facts, (local, readable, known) => {
     assert.equal(decide(local, recordOf([Uint8Array.of(1), ...readable.map(encodePin)]), known).action, 'keep')
   })
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })
 
-test('without a record, only an admin releases a copy, and only an admin publishes it after an absence', () => {
+test('without a record, only an admin releases a copy, and only an admin publishes it after an absence', async () => {
   const rulings = fc.constantFrom(undefined, 'restore', 'release')
   const property = fc.property(copies, fc.nat(2), fc.boolean(), rulings, (local, acks, wasAway, ruling) => {
     const { action } = decideWithoutRecord(local, recordOf([], acks), { wasAway, ruling })
     const expected = { restore: 'publish', release: 'release' }[ruling] ?? (wasAway ? 'orphan' : 'publish')
     assert.equal(action, acks === 2 && (local.own || local.replica) ? expected : 'keep')
   })
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })

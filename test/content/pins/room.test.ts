@@ -1,7 +1,7 @@
 // A member's capacity: it counts distinct blocks instead of pin sizes, and is never exceeded.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { pinTimes } from '../../../src/content/pins/limits.ts'
 import { HolderSpace, verdictOn } from '../../../src/content/pins/room.ts'
 import { times } from '../../../src/core/times.ts'
@@ -40,7 +40,7 @@ function dagOwnedBy(world: World, name: string): Dag {
   }
 }
 
-test('accepted bytes fit the capacity, and a fetch is postponed only while space may become free', () => {
+test('accepted bytes fit the capacity, and a fetch is postponed only while space may become free', async () => {
   const bytes = fc.nat({ max: 100 })
   const situation = fc.record({
     needBytes: bytes,
@@ -49,7 +49,7 @@ test('accepted bytes fit the capacity, and a fetch is postponed only while space
     comingBytes: bytes,
     isExact: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(situation, (one) => {
       const verdict = verdictOn(one)
       const fits = one.usedBytes + one.comingBytes + one.needBytes <= one.capacity

@@ -1,7 +1,7 @@
 // Placement and repair where some members sleep: the planner's promises, and who counts for the majority.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { planPin } from '../../../src/content/pins/coordinator/plan.ts'
 import { Presence } from '../../../src/content/pins/presence.ts'
 import { viewOf } from '../../../src/content/placement/ring.ts'
@@ -30,8 +30,8 @@ const check = (holds) =>
   fc.assert(fc.property(members, fc.integer({ min: 1, max: 3 }), holds), { seed: 40, numRuns: 500 })
 const isAble = ({ is }) => is !== 'gone' && is !== 'unfit'
 
-test('one copy goes to a member that stays on, and new content to two that are awake', () => {
-  check((walk, copies) => {
+test('one copy goes to a member that stays on, and new content to two that are awake', async () => {
+  await check((walk, copies) => {
     const { target, toRemove } = planOf(walk, copies)
     const [able, chosen] = [walk.filter(isAble), walk.filter(({ peer }) => target.includes(peer))]
     const count = (some) => Math.min(2, copies, some.filter(({ is }) => is !== 'lags').length)
@@ -54,14 +54,14 @@ test('a sleeper that wakes takes no copy over, unless it adds a zone', () => {
   assert.deepEqual(planOf([{ ...woken, zone: 'y' }, other, nas], 2).toAdd, ['W'])
 })
 
-test('without the voters, copies are added as with them, and none is removed', () => {
-  check((walk, copies) => {
+test('without the voters, copies are added as with them, and none is removed', async () => {
+  await check((walk, copies) => {
     const { toAdd, toRemove } = planOf(walk, copies, { sees: false, mayAdd: true })
     assert.deepEqual({ toAdd, toRemove }, { toAdd: planOf(walk, copies).toAdd, toRemove: [] })
   })
 })
 
-test('the NAS holds a folder however many machines open it, and gets it while the friend is off', () => {
+test('the NAS holds a folder however many machines open it, and gets it while the friend is off', async () => {
   const nas = { peer: 'N', zone: 'x', is: 'empty' }
   const friends = fc.constantFrom({ zone: 'y', isStorage: true }, { zone: 'x', isStorage: true }, { zone: 'y' })
   const presences = fc.array(fc.constantFrom(true, undefined), { minLength: 2, maxLength: 5 })
@@ -77,11 +77,11 @@ test('the NAS holds a folder however many machines open it, and gets it while th
     assert.deepEqual(planWith({ ...nas, isNamed: true, is: 'holds' }).toRemove, [])
     assert.deepEqual(planWith({ ...nas, is: 'unfit' }).toAdd, [])
   }
-  fc.assert(fc.property(friends, presences, fc.integer({ min: 2, max: 4 }), fc.boolean(), fc.boolean(), holds))
+  await fc.assert(fc.property(friends, presences, fc.integer({ min: 2, max: 4 }), fc.boolean(), fc.boolean(), holds))
 })
 
-test('that costs at most one more copy, and none if a single machine that stays on has the folder open', () => {
-  check((walk, copies) => {
+test('that costs at most one more copy, and none if a single machine that stays on has the folder open', async () => {
+  await check((walk, copies) => {
     const staysOn = (peer) => !walk.find((one) => one.peer === peer).sleeps
     for (const open of [walk.slice(0, 1), walk.slice(0, 3)]) {
       const preferred = open.map(({ peer }) => peer)

@@ -1,14 +1,14 @@
 // Tagged pin requests: they are independent of all other pin requests of a pin.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isRemoved, isTrash, type Pin, tagOf, withRequest } from '../../../src/content/pins/pin.ts'
 import { removedTag } from '../../../src/content/pins/trash.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 
 const { cid } = Block.of(codecs.raw, Uint8Array.of(1))
 
-test('adding and removing tagged pin requests never changes the others, and the last one goes to the trash', () => {
+test('adding and removing tagged pin requests never changes the others, and the last one goes to the trash', async () => {
   const steps = fc.array(fc.tuple(fc.boolean(), fc.constantFrom('a', 'b', 'c', undefined)), {
     maxLength: 150,
     size: 'max',
@@ -30,5 +30,5 @@ test('adding and removing tagged pin requests never changes the others, and the 
       assert.ok(pin.pinRequests.length <= 5)
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 50 })
+  await fc.assert(property, { seed: 1, numRuns: 50 })
 })

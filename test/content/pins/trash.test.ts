@@ -1,7 +1,7 @@
 // The trash: unpinned or expired content can be restored with all its copies, and is evicted first when space is short.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { PinInfo } from '../../../src/api/pins.ts'
 import { sleep } from '../../../src/base/clock.ts'
 import {
@@ -168,14 +168,14 @@ test('trash is not evicted while its record cannot be read', async () => {
   assert.deepEqual(await evictedWith(Uint8Array.of(1)), [])
 })
 
-test('concurrent removals and restores merge to the same value in any order, also through the previous release', () => {
+test('concurrent removals and restores merge to the same value in any order, also through the previous release', async () => {
   const pinRequest = fc.record({
     id: fc.constantFrom('a', 'b'),
     by: fc.constantFrom('A' as PeerId),
     copies: fc.integer({ min: 1, max: 4 }),
   })
   const acts = fc.array(fc.constantFrom('remove', 'restore'), { maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uniqueArray(pinRequest, { minLength: 1, selector: ({ id }) => id }),
       acts,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { base58btc } from 'multiformats/bases/base58'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
 import { movesBetween, ringOf, viewOf } from '../../../src/content/placement/ring.ts'
@@ -84,9 +84,9 @@ const someMembers = (most: number) =>
     { selector: ({ peer }) => peer, maxLength: most },
   )
 
-test('owners are those of a naive walk', () => {
+test('owners are those of a naive walk', async () => {
   const somePartitions = fc.array(fc.nat(partitionCount - 1), { minLength: 4, maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(someMembers(9), somePartitions, fc.integer({ min: 1, max: 11 }), (members, some, n) => {
       const ring = ringOf(viewOf(members))
       const tokens = oracleTokens(members)
@@ -109,8 +109,8 @@ test('a short owner list is a prefix of a longer one, whichever is requested fir
   }
 })
 
-test('a zone is not used twice while another is free, and zones fill evenly', () => {
-  fc.assert(
+test('a zone is not used twice while another is free, and zones fill evenly', async () => {
+  await fc.assert(
     fc.property(someMembers(9), fc.integer({ min: 1, max: 9 }), (members, n) => {
       const view = viewOf(members)
       const zones = zonesOf(view)
@@ -152,8 +152,8 @@ test('a join of a large cluster moves at most 1.2 times a fair share, and only t
   }
 })
 
-test('any join moves only to the new member, and its leaving moves only from it', () => {
-  fc.assert(
+test('any join moves only to the new member, and its leaving moves only from it', async () => {
+  await fc.assert(
     fc.property(someMembers(8), fc.integer({ min: 1, max: 5 }), (members, n) => {
       const [joining, ...others] = members
       if (!joining) return
@@ -189,15 +189,19 @@ test('moves are exactly the partitions whose owners differ', () => {
   assert.deepEqual(movesBetween(from, viewOf(members.slice(0, 7)), 3), [])
 })
 
-test('neither epoch nor owners depend on the order of the members', () => {
-  fc.assert(
-    fc.property(someMembers(8), fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true })), (members, chance) => {
-      const shuffled = members
-        .map((member) => ({ member, at: chance.next().value as number }))
-        .sort((a, b) => a.at - b.at)
-        .map(({ member }) => member)
-      assert.deepEqual(viewOf(shuffled), viewOf(members))
-    }),
+test('neither epoch nor owners depend on the order of the members', async () => {
+  await fc.assert(
+    fc.property(
+      someMembers(8),
+      fc.iterator(fc.double({ min: 0, max: 1, noNaN: true }), { minLength: 8 }),
+      (members, chance) => {
+        const shuffled = members
+          .map((member) => ({ member, at: chance.next().value as number }))
+          .sort((a, b) => a.at - b.at)
+          .map(({ member }) => member)
+        assert.deepEqual(viewOf(shuffled), viewOf(members))
+      },
+    ),
   )
 })
 

@@ -1,7 +1,7 @@
 // A write is gossiped to the members that watch its key, and to no others. Virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { recordLimits, recordTimes } from '../../../src/content/records/limits.ts'
 import { reportedPrefixes } from '../../../src/content/records/watch-reports.ts'
 import { limits } from '../../../src/core/limits.ts'
@@ -108,7 +108,7 @@ test('a brief watch involves only the owners, and ends by itself', async () => {
   assert.deepEqual(await cluster.write([key]), [])
 })
 
-test('the reported prefixes are bounded, and cover the watched ones', () => {
+test('the reported prefixes are bounded, and cover the watched ones', async () => {
   const text = fc.string({ unit: 'grapheme', maxLength: 200, size: 'max' })
   const prefix = fc.tuple(fc.constantFrom('name/', 'group/', ''), text).map((parts) => parts.join(''))
   const property = fc.property(fc.array(prefix, { maxLength: 250, size: 'max' }), (watched) => {
@@ -117,5 +117,5 @@ test('the reported prefixes are bounded, and cover the watched ones', () => {
     assert.ok(reported.every((one) => Buffer.byteLength(one) <= limits.recordKeyBytesMax))
     assert.ok(watched.every((one) => reported.some((start) => one.startsWith(start))))
   })
-  fc.assert(property, { numRuns: 15, seed: 1 })
+  await fc.assert(property, { numRuns: 15, seed: 1 })
 })

@@ -1,7 +1,7 @@
 // The index by fingerprint lists exactly what the records have, whether it was kept up to date or built afterwards.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeSet, signWrites } from '../../../src/content/records/encoding.ts'
 import { IndexedTable } from '../../../src/content/records/indexed-table.ts'
 import { indexRow, kinds, rowOf, sealRow } from '../../../src/content/records/rows.ts'
@@ -38,7 +38,7 @@ const changes = fc.array(
 )
 
 test('after any changes of owned and stand-in copies, each fingerprint finds its keys and no others', async () => {
-  const property = fc.asyncProperty(changes, fc.boolean(), async (changes, isBuiltAfterwards) => {
+  const property = fc.property(changes, fc.boolean(), async (changes, isBuiltAfterwards) => {
     const clock = new VirtualClock()
     const table = new MemoryTable()
     const open = (): IndexedTable => new IndexedTable({ table, clock, fingerprinters, digest: () => Uint8Array.of(1) })

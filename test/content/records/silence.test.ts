@@ -1,7 +1,7 @@
 // When silent members can hide a record, compared with trying every place where a write can be.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { messageFor } from '../../../src/api/reword.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { mayHide } from '../../../src/content/records/may-hide.ts'
@@ -11,7 +11,7 @@ const members = [...'abcdefg']
 const subsetsOf = ([first, ...rest]) => (first ? subsetsOf(rest).flatMap((set) => [set, [first, ...set]]) : [[]])
 const plain = { copies: 3, asleep: new Set(), empty: new Set(), mayLackCopy: false }
 
-test('a read is inconclusive exactly if a write with all its copies, most of them on owners, can be hidden', () => {
+test('a read is inconclusive exactly if a write with all its copies, most of them on owners, can be hidden', async () => {
   const property = fc.property(fc.constantFrom(1, 3, 5), fc.subarray(members), (copies, silent) => {
     const owners = members.slice(0, copies)
     const isWrite = (holders) =>
@@ -19,7 +19,7 @@ test('a read is inconclusive exactly if a write with all its copies, most of the
 
     assert.equal(mayHide(owners, { ...plain, copies, silent: new Set(silent) }), subsetsOf(silent).some(isWrite))
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test('an owner that has lost its disk does not speak for two silent ones', () => {

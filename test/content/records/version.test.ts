@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   decodeSet,
   decodeWrite,
@@ -56,8 +56,7 @@ interface Holder {
 }
 
 type Step =
-  | { do: 'write'; at: number; sees: number; duplicate: number | undefined }
-  | { do: 'merge'; from: number; to: number }
+  { do: 'write'; at: number; sees: number; duplicate: number | undefined } | { do: 'merge'; from: number; to: number }
 
 const stepOf = fc.oneof(
   fc.record({
@@ -97,8 +96,8 @@ function play(steps: Step[], duplicates: boolean): { holders: Holder[]; oracle: 
 
 const ids = (set: SiblingSet) => set.siblings.map(({ write }) => write.id)
 
-test('a replica shows exactly the writes that no write known to it has replaced', () => {
-  fc.assert(
+test('a replica shows exactly the writes that no write known to it has replaced', async () => {
+  await fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 14 }), (steps) => {
       const { holders, oracle } = play(steps, false)
       for (const { set, heard } of holders) assert.deepEqual(ids(set), oracle.current(heard))
@@ -108,8 +107,8 @@ test('a replica shows exactly the writes that no write known to it has replaced'
 })
 
 // A second dot of a write is known for what it is by those who have seen the first replaced: together they know it all.
-test('writes that were issued twice stay replaced once all replicas have merged', () => {
-  fc.assert(
+test('writes that were issued twice stay replaced once all replicas have merged', async () => {
+  await fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 14 }), (steps) => {
       const { holders, oracle } = play(steps, true)
       const heard = new Set(holders.flatMap((holder) => [...holder.heard]))
@@ -119,8 +118,8 @@ test('writes that were issued twice stay replaced once all replicas have merged'
   )
 })
 
-test('merging is commutative, associative and idempotent, down to the bytes', () => {
-  fc.assert(
+test('merging is commutative, associative and idempotent, down to the bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 14 }), fc.nat(3), fc.nat(3), fc.nat(3), (steps, x, y, z) => {
       const { holders } = play(steps, true)
       const [a, b, c] = [holders[x]!.set, holders[y]!.set, holders[z]!.set]
@@ -187,8 +186,8 @@ test('the display order is the same everywhere, with values before tombstones', 
   )
 })
 
-test('sets and versions survive an encoding round trip', () => {
-  fc.assert(
+test('sets and versions survive an encoding round trip', async () => {
+  await fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 12 }), (steps) => {
       for (const { set } of play(steps, true).holders) {
         assert.deepEqual(decodeSet(key, encodeSet(set)), set)
@@ -200,7 +199,7 @@ test('sets and versions survive an encoding round trip', () => {
   )
 })
 
-test('malformed bytes and forged writes are refused with a coded error', () => {
+test('malformed bytes and forged writes are refused with a coded error', async () => {
   const refused = (run: () => unknown) => {
     try {
       run()
@@ -209,7 +208,7 @@ test('malformed bytes and forged writes are refused with a coded error', () => {
     }
   }
   const honest = encodeSet(issue(emptySet, write('w', versionOf(emptySet)), { store: 's', count: 1 }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(honest.length - 1), fc.nat(255), (noise, at, byte) => {
       const bent = honest.slice()
       bent[at] = byte

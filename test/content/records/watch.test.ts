@@ -1,7 +1,7 @@
 // A watch of names has no gaps, repeats nothing, and costs nothing while nothing changes. Virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { silentLog } from '../../../src/base/log.ts'
 import { recordLimits } from '../../../src/content/records/limits.ts'
 import { Names, watchNames } from '../../../src/content/records/names.ts'
@@ -33,7 +33,7 @@ function reading(changes) {
 
 test('despite lost notifications, the reader gets the latest value of each changed name', async () => {
   const steps = fc.array(fc.record({ name: fc.nat(9), removes: fc.boolean(), isCut: fc.boolean() }), { minLength: 12 })
-  const property = fc.asyncProperty(steps, fc.boolean(), async (steps, initial) => {
+  const property = fc.property(steps, fc.boolean(), async (steps, initial) => {
     await using world = await started()
     const { cluster, set } = world
     const values = new Map(Array.from({ length: 6 }, (_, at) => [`feed/${2 * at}`, '-1']))

@@ -6,7 +6,7 @@ import { truncateSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { addPath } from '../../../src/content/files/add/add.ts'
 import { readFile } from '../../../src/content/files/read/read.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
@@ -20,9 +20,9 @@ import { temporaryFolder } from '../files/trees.ts'
 
 const KiB = 1024
 
-test('in any order of lending, holding and releasing, no buffer is shared and all return to the pool', () => {
+test('in any order of lending, holding and releasing, no buffer is shared and all return to the pool', async () => {
   const step = fc.oneof(fc.constant('lend'), fc.constant('hold'), fc.constant('let go'))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.nat(1_000)), { maxLength: 200 }), (steps) => {
       const memory = new BlockMemory(2, (sizeBytes) => new ArrayBuffer(sizeBytes))
       const held: { lent: LentMemory; holders: number }[] = []

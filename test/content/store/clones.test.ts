@@ -6,7 +6,7 @@ import { copyFile, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
 import { addFile } from '../../../src/content/files/add/add-file.ts'
@@ -198,7 +198,7 @@ test('a collection leaves a clone alone that is being filled', () =>
 
 test('after any adds, changes, releases and interruptions, exactly the pinned content remains', () =>
   fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(11), { minLength: 4, maxLength: 24 }), fc.nat(), (steps, seed) =>
+    fc.property(fc.array(fc.nat(11), { minLength: 4, maxLength: 24 }), fc.nat(), (steps, seed) =>
       withWorld({}, async (world) => {
         const random = seededRandom(seed)
         const some = () =>

@@ -2,7 +2,7 @@
 // removed, does not repeat uselessly, never deletes what a pin or a running operation needs, and can be stopped.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { silentLog } from '../../../src/base/log.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
@@ -219,7 +219,7 @@ test('edits in a folder start no collection, even if the store and the disk are 
     assert.equal(startedMs.length, 2)
   }))
 
-test('without pressure, collections scan at most twice what was written, and garbage stays bounded', () => {
+test('without pressure, collections scan at most twice what was written, and garbage stays bounded', async () => {
   const MiB = 1 << 20
   const write = fc.record({ bytes: fc.integer({ min: 1, max: 200 * MiB }), isLive: fc.boolean() })
   const property = fc.property(fc.array(write, { minLength: 200, maxLength: 400 }), (writes) => {
@@ -241,7 +241,7 @@ test('without pressure, collections scan at most twice what was written, and gar
     }
     assert.ok(scanned <= 2 * written)
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 test('pressure comes from the capacity of the store or the free space of the disk', () => {

@@ -2,7 +2,7 @@
 // last commit.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Catalog } from '../../../src/content/store/catalog.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { openMemoryDisk } from '../../../src/content/store/open-memory-disk.ts'
@@ -20,7 +20,7 @@ const step = fc.record({
 
 test('deferred rows are visible at once, survive a failed commit, and are durable with the next one', () =>
   fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
       const disk = new MemoryDisk()
       let isFull = false
       const open = () => new Catalog(openMemoryDisk(disk, async () => assert.ok(!isFull)).environment, 'memory')

@@ -1,7 +1,7 @@
 // Garbage collection with metadata-only, sparse and damaged roots; what it writes; the mark sets and the catalog version.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { textOf } from '../../../src/base/bytes.ts'
 import { FingerprintSet, FlagMap, seededHash } from '../../../src/content/store/mark-sets.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
@@ -132,7 +132,7 @@ test('the first write of any kind raises the catalog version, and opening does n
   }
 })
 
-test('whatever the hash, the fingerprint set has all its keys and the flag map is exact', () => {
+test('whatever the hash, the fingerprint set has all its keys and the flag map is exact', async () => {
   const hashes = fc.constantFrom(seededHash(1), (key: Uint8Array) => key[0]! % 3)
   const steps = fc.array(fc.tuple(fc.nat(3_000), fc.nat(255)), { minLength: 1_500, maxLength: 2_000 })
   const property = fc.property(hashes, steps, (hash, steps) => {
@@ -144,5 +144,5 @@ test('whatever the hash, the fingerprint set has all its keys and the flag map i
     }
     for (const key of model.keys()) assert.ok(set.has(Buffer.from(`${key}`)))
   })
-  fc.assert(property, { seed: 1, numRuns: 6 })
+  await fc.assert(property, { seed: 1, numRuns: 6 })
 })

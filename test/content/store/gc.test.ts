@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { copyFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { CID as CIDs } from 'multiformats/cid'
 import { type Block, codecs } from '../../../src/core/block.ts'
@@ -220,7 +220,7 @@ both('any order of puts, pins, unpins and collections agrees with the oracle', a
     which: fc.nat(world.length - 1),
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40 }), (steps) =>
+    fc.property(fc.array(step, { maxLength: 40 }), (steps) =>
       withStore(async (store) => {
         const pinned = new Set<Block>()
         let leased = new Set<Block>()

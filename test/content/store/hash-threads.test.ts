@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { BlockMemory } from '../../../src/content/store/block-memory.ts'
 import { HashThreads, hashThreadsFor } from '../../../src/content/store/hash-threads.ts'
 import { Block, codecs, hashAheadFor, sha256Code, sha256Text } from '../../../src/core/block.ts'
@@ -12,13 +12,13 @@ import { raw } from './stores.ts'
 const MiB = 1024 * 1024
 const bytes = randomBytes(MiB)
 
-test('threads are used only in Node.js with a core to spare, and leave half of the pool to the disks', () => {
+test('threads are used only in Node.js with a core to spare, and leave half of the pool to the disks', async () => {
   const machines = fc.record({
     cores: fc.integer({ min: 1, max: 64 }),
     poolThreads: fc.integer({ min: 1, max: 64 }),
     isNode: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(machines, (machine) => {
       const threads = hashThreadsFor(machine)
       assert.equal(threads > 0, machine.isNode && machine.cores > 1 && machine.poolThreads > 1)

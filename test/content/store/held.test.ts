@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../../src/base/bytes.ts'
 import { decodeEntry, encodeEntry } from '../../../src/content/store/entry.ts'
@@ -155,7 +155,7 @@ both(
       const held = new Map<string, Block[]>()
       const count = () => store.countHeld(() => ({ isHeld: (root) => held.has(root.toString()), done: () => {} }))
       count()
-      const property = fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+      const property = fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
         for (const { kind, of } of steps) {
           const parts = of.map((index) => leaves[index]!)
           const root = node(

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { mock, test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagPb from '@ipld/dag-pb'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { linksOf } from '../../../src/content/files/unixfs/links.ts'
 import { decodeEntry, encodeEntry } from '../../../src/content/store/entry.ts'
 import { leafCodecOf } from '../../../src/content/store/leaf-marks.ts'
@@ -53,7 +53,7 @@ async function diskWithoutMarks(blocks: Block[]): Promise<{ disk: MemoryDisk; ro
   return { disk, root }
 }
 
-test('bytes count as a dag-pb leaf only if they decode without links', () => {
+test('bytes count as a dag-pb leaf only if they decode without links', async () => {
   const link = dagPb.encode({ Links: [{ Hash: raw('child').cid }] })
   const tail = fc.oneof(fc.constant(new Uint8Array(0)), fc.constant(link), fc.uint8Array({ maxLength: 3 }))
 
@@ -64,7 +64,7 @@ test('bytes count as a dag-pb leaf only if they decode without links', () => {
     else assert.equal(leafCodecOf(block), undefined)
     if (leafCodecOf(block)) assert.deepEqual(linksOf(block), [])
   }
-  fc.assert(fc.property(fc.nat(20_000), tail, fc.nat(1), isRight))
+  await fc.assert(fc.property(fc.nat(20_000), tail, fc.nat(1), isRight))
 })
 
 both('after a restart, a collection and a walk read no dag-pb leaf', ({ withPlace }) =>

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { textOf } from '../../../src/base/bytes.ts'
 import { addFile } from '../../../src/content/files/add/add-file.ts'
 import { AddRun } from '../../../src/content/files/add/add-run.ts'
@@ -118,7 +118,7 @@ test('after any writes, renames and deletions, the locations are exactly those o
   const path = fc.constantFrom('/a', '/b', '/c')
   const content = fc.array(fc.constantFrom(...blocks), { minLength: 1, maxLength: 4 })
   const step = fc.record({ kind: fc.constantFrom('write', 'write', 'move', 'delete', 'gc'), path, to: path, content })
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 20 }), async (steps) => {
     const { store, files, write } = await world()
     const model = new Map<string, Block[]>()
     for (const { kind, path, to, content } of steps) {

@@ -2,7 +2,7 @@
 // code point order and within the requested bounds. Both can be changed while they are read.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareByCodePoint } from '../../../src/base/code-points.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { both } from './stores.ts'
@@ -20,7 +20,7 @@ both('a table holds what a map would', ({ withStore }) =>
     let tables = 0
     const batches = fc.array(fc.array(operation, { maxLength: 8 }), { maxLength: 6 })
     await fc.assert(
-      fc.asyncProperty(batches, fc.array(bounds, { maxLength: 4 }), async (writes, asked) => {
+      fc.property(batches, fc.array(bounds, { maxLength: 4 }), async (writes, asked) => {
         const table = store.table(`table-${tables++}`)
         const map = new Map<string, Uint8Array>()
         for (const operations of writes) {
@@ -115,7 +115,7 @@ both('a batch with a key that is too long changes nothing', ({ withStore }) =>
 
 test('strings sort by their UTF-8 bytes, also in a MemoryTable', () =>
   fc.assert(
-    fc.asyncProperty(fc.uniqueArray(fc.string({ unit: 'binary' }), { maxLength: 12 }), async (names) => {
+    fc.property(fc.uniqueArray(fc.string({ unit: 'binary' }), { maxLength: 12 }), async (names) => {
       const byBytes = names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
       assert.deepEqual(names.toSorted(compareByCodePoint), byBytes)
       const twin = new MemoryTable()

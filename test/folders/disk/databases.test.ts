@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, readFileSync, utimesSync, writeFileSync } fro
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { discardingWriter } from '../../../src/content/files/add/add.ts'
 import { AddRun } from '../../../src/content/files/add/add-run.ts'
@@ -58,7 +58,7 @@ test('a snapshot equals a checkpoint, also of a log that is reused, torn or ends
     assert.equal(`${snapshot.cid}`, `${(await files.add(run(), at('db'))).cid}`)
   }
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(512, 4_096, 65_536), fc.array(statement, { maxLength: 6 }), fc.nat(500), holds),
+    fc.property(fc.constantFrom(512, 4_096, 65_536), fc.array(statement, { maxLength: 6 }), fc.nat(500), holds),
     { seed: 1, numRuns: 15 },
   )
 })

@@ -1,7 +1,7 @@
 // A mass deletion is shared once it has settled, so that moving the whole folder deletes nothing elsewhere.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DeletionPace, settleLimits } from '../../../src/folders/disk/scan/deletion-pace.ts'
 import { StateLookup } from '../../../src/folders/state/lookup.ts'
 import { pair } from './pair.ts'
@@ -194,9 +194,9 @@ test('a delayed deletion is shared with the move or replacement that it turns ou
   assert.deepEqual(ben.tree, { 'back/0': 'edited', 'back/1': 'text 1', e: 'file' })
 })
 
-test('a burst settles only after a pause, which is bounded', () => {
+test('a burst settles only after a pause, which is bounded', async () => {
   const step = fc.record({ gapMs: fc.nat(6_000), paths: fc.integer({ min: 1, max: 50_000 }) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const pace = new DeletionPace()
       let nowMs = 0

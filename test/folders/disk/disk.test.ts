@@ -1,7 +1,7 @@
 // Local changes are reported, remote changes are applied, and no content is lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../src/base/abort.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
@@ -158,7 +158,7 @@ const event = fc.oneof(
 
 test('the disk converges and loses no content under local edits, remote edits and crashes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(event, { maxLength: 25 }), fc.constantFrom(1, 2), async (events, homeDisk) => {
+    fc.property(fc.array(event, { maxLength: 25 }), fc.constantFrom(1, 2), async (events, homeDisk) => {
       const world = await World.open({ homeDisk })
       await world.start()
       for (const [at, event] of events.entries()) {

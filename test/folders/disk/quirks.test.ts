@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { scanPauseMs } from '../../../src/folders/disk/scan/intervals.ts'
 import { fatDisk } from '../../../src/lab/sim/folders/memory-files.ts'
@@ -160,13 +160,13 @@ test('without events, a scan finds a change within a minute, and a rehash one th
   assert.deepEqual([world.isInStep, textAt(world, 'a')], [true, 'six'])
 })
 
-test('scans keep to a minute in small folders and to 2 % in large ones', () => {
+test('scans keep to a minute in small folders and to 2 % in large ones', async () => {
   const coverage = fc.constantFrom('full', 'partial', 'none')
   const holds = (files, tookMs, watcher) => {
     const pauseMs = scanPauseMs({ files, tookMs }, watcher)
     return files <= 10_000 ? pauseMs + 2 * tookMs <= 60_000 : tookMs / (tookMs + pauseMs) <= 0.02
   }
-  fc.assert(fc.property(fc.nat(20_000), fc.nat(20_000), coverage, holds), { seed: 1, numRuns: 1_000 })
+  await fc.assert(fc.property(fc.nat(20_000), fc.nat(20_000), coverage, holds), { seed: 1, numRuns: 1_000 })
 })
 
 test('a changed file that a program has locked is not tried in a loop, and survives its remote deletion', async (context) => {

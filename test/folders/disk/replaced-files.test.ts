@@ -1,7 +1,7 @@
 // An edit follows a moved directory even if an unrelated file has taken the edited file's path.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
 import { diskLimits } from '../../../src/folders/disk/limits.ts'
 import { folderLimits } from '../../../src/folders/limits.ts'
@@ -251,7 +251,7 @@ for (const movers of [1, 3])
       assert.deepEqual(Object.entries(tree).filter(isAstray), [])
     }
     for (const steps of movers === 1 ? rareHistories : []) await check(steps.split(', ').map(stepOf))
-    await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 10 }), check), { seed: 1, numRuns: 20 })
+    await fc.assert(fc.property(fc.array(step, { minLength: 3, maxLength: 10 }), check), { seed: 1, numRuns: 20 })
   })
 
 for (const [way, steps, [a, b]] of [

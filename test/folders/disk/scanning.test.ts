@@ -1,7 +1,7 @@
 // A scan that takes long holds up neither local nor remote changes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
 import { PathSet } from '../../../src/folders/disk/holds/path-set.ts'
 import { root, textAt, World } from './world.ts'
@@ -113,11 +113,11 @@ for (const isDeleted of [true, false])
     )
   })
 
-test('a set of paths contains exactly the paths that were added', () => {
+test('a set of paths contains exactly the paths that were added', async () => {
   const property = fc.property(fc.nat(3_000), fc.array(fc.nat(4_000)), (size, asked) => {
     const set = new PathSet()
     for (let at = 0; at < size; at++) set.add(`a/${at}`)
     for (const at of [...asked, size - 1, size]) assert.equal(set.has(`a/${at}`), at >= 0 && at < size)
   })
-  fc.assert(property, { seed: 1, numRuns: 30 })
+  await fc.assert(property, { seed: 1, numRuns: 30 })
 })

@@ -1,7 +1,7 @@
 // A disk that has only a part of its folder: what it writes and reports, and how that part changes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { Selection } from '../../../src/folders/disk/selection/selection.ts'
 import { nameBeside } from '../../../src/folders/map/conflict-names.ts'
@@ -29,7 +29,7 @@ async function partial(context, only: string[] | undefined, { mode = 'both', ...
   return world
 }
 
-test('a path is selected, an ancestor or unselected as its prefixes say', () => {
+test('a path is selected, an ancestor or unselected as its prefixes say', async () => {
   const path = fc.array(fc.constantFrom('a', 'ab', 'b'), { minLength: 1, maxLength: 3 }).map((all) => all.join('/'))
   const isWithin = (inner: string, outer: string) => `${inner}/`.startsWith(`${outer}/`)
   const property = fc.property(fc.array(path), fc.array(path), path, (some, others, asked) => {
@@ -40,7 +40,7 @@ test('a path is selected, an ancestor or unselected as its prefixes say', () => 
     if (one.includes(other) && other.has(asked)) assert.ok(one.has(asked))
     assert.equal(one.unselectedRoot(asked) === undefined, one.has(asked))
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  await fc.assert(property, { seed: 1, numRuns: 500 })
 })
 
 test('conflict copies, ignore files and other Unicode forms are selected too', () => {
@@ -217,7 +217,7 @@ test('no order of edits, selections and crashes loses or deletes a file', async 
       writes: fc.nat(30),
     }),
   )
-  const property = fc.asyncProperty(fc.array(event, { maxLength: 14, size: 'max' }), async (events) => {
+  const property = fc.property(fc.array(event, { maxLength: 14, size: 'max' }), async (events) => {
     const world = await partial(undefined, undefined)
     for (const [at, event] of events.entries()) {
       if (event.do === 'save') world.save(event.path, `text ${100 + at}`)

@@ -77,7 +77,7 @@ const skip = process.platform !== 'linux' && 'only Linux has inotify'
 async function makeOld(root: string): Promise<void> {
   const path = join(root, 'old')
   await mkdir(join(path, 'below'), { recursive: true })
-  for (const { ctimeMs } = statSync(path); statSync(path).ctimeMs === ctimeMs; ) utimesSync(path, 1, 1)
+  for (const { ctimeMs } = statSync(path); statSync(path).ctimeMs === ctimeMs;) utimesSync(path, 1, 1)
 }
 
 test('touching a directory does not list it, but replacing it does', { skip }, async (t) => {

@@ -1,7 +1,7 @@
 // The decisions of making a folder private: whose announcement counts, and which machines the plain groups wait for.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { awaitedMachines } from '../../../src/folders/conversion/awaited.ts'
 import { definitionOf, definitions, replacedBySharing } from '../../../src/folders/registry/definitions.ts'
 
@@ -25,7 +25,7 @@ test('the announcement stays beside a new folder of that name', () => {
   assert.deepEqual([found.isEnded, found.ids, found.converted], [false, ['new'], [converted]])
 })
 
-test('only absent machines with the whole folder, and those that may not write, are not waited for', () => {
+test('only absent machines with the whole folder, and those that may not write, are not waited for', async () => {
   const keeps = fc.constantFrom('all', 'files', 'nothing', undefined)
   const head = fc.record({ peer: fc.uuid(), keeps, isAway: fc.boolean(), isExcluded: fc.boolean() })
   const property = fc.property(fc.uniqueArray(head, { selector: ({ peer }) => peer }), (heads) => {
@@ -35,7 +35,7 @@ test('only absent machines with the whole folder, and those that may not write, 
       assert.equal(!awaited.includes(peer), isExcluded || (isAway && hasItAll))
     }
   })
-  fc.assert(property, { seed: Number(process.env.POTLUCK_TEST_SEED ?? 1) })
+  await fc.assert(property, { seed: Number(process.env.POTLUCK_TEST_SEED ?? 1) })
 })
 
 test('without a majority, unreachable members are waited for', () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { LiveIndex } from '../../../src/content/pins/groups/live-index.ts'
 import { FolderKey, plainCid, sealingBytes } from '../../../src/core/sealed.ts'
@@ -26,7 +26,7 @@ test('blocks are encrypted as the format says', () => {
   }
 })
 
-test('a block opens with its key alone, and never after it was altered or cut', () => {
+test('a block opens with its key alone, and never after it was altered or cut', async () => {
   const other = new FolderKey(counting(33).subarray(1))
   const property = fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), (plain, at) => {
     const sealed = key.seal(plain)
@@ -38,7 +38,7 @@ test('a block opens with its key alone, and never after it was altered or cut', 
     sealed[at % sealed.length] ^= 1 << (at % 8)
     assert.equal(key.open(sealed), undefined)
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  await fc.assert(property, { seed: 1, numRuns: 500 })
 })
 
 test('a writer cannot pass off other bytes as a block', () => {

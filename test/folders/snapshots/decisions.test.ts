@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { pointInHistory } from '../../../src/cli/commands/history-flags.ts'
 import { decodeState, encodeState } from '../../../src/folders/map/encoding.ts'
 import { includes, joinStates, upgradeState } from '../../../src/folders/map/join.ts'
@@ -25,7 +25,7 @@ const { top } = base
 test('joins keep every snapshot, and give the same bytes in any order', async () => {
   const labels = fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 1, maxLength: 3 })
   const join = (states) => states.reduce(async (one, other) => joinStates(anna.deps, await one, other))
-  const property = fc.asyncProperty(fc.array(labels, { minLength: 2, maxLength: 4 }), async (machines) => {
+  const property = fc.property(fc.array(labels, { minLength: 2, maxLength: 4 }), async (machines) => {
     const states = machines.map((some, at) =>
       some.reduce(
         (state, label) =>
@@ -54,7 +54,7 @@ test('a snapshot writes only the nodes that have versions', async () => {
   assert.ok(written.length <= 6, `${written.length} blocks`)
 })
 
-test('whatever their dates, monthly snapshots stay for their count of months, and that many are left', () => {
+test('whatever their dates, monthly snapshots stay for their count of months, and that many are left', async () => {
   const snapshot = fc.record({ atMs: fc.nat(), ageMs: fc.integer({ min: 0, max: 8 * snapshotLimits.monthMs }) })
   const property = fc.property(fc.array(snapshot), fc.nat(6), (some, monthly) => {
     const all = listed(
@@ -68,10 +68,10 @@ test('whatever their dates, monthly snapshots stay for their count of months, an
       [],
     )
   })
-  fc.assert(property, seeded)
+  await fc.assert(property, seeded)
 })
 
-test('the start of steady damage is found at any pace, after any ordinary work', () => {
+test('the start of steady damage is found at any pace, after any ordinary work', async () => {
   const work = fc.array(fc.integer({ min: 1_000, max: 900_000 }), { maxLength: 40 })
   const property = fc.property(work, fc.integer({ min: 1, max: 60_000 }), (pauses, paceMs) => {
     const window = new LossWindow()
@@ -92,7 +92,7 @@ test('the start of steady damage is found at any pace, after any ordinary work',
     for (let file = 1; file <= 40; file++) lose(file, file === 1 ? 300_000 : paceMs)
     assert.equal(window.start.state.vector.get('w'), before)
   })
-  fc.assert(property, seeded)
+  await fc.assert(property, seeded)
 })
 
 test('damage that adds a file for each one that it deletes begins with the first', () => {

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import type { Resolved } from '../../../src/content/files/read/resolve.ts'
 import { tarOf } from '../../../src/content/files/read/tar.ts'
@@ -90,11 +90,11 @@ test('no path leads out of a folder or into anything else', async () => {
   assert.equal(await statusOf(`GET /ipfs/${root.cid}//inner///a HTTP/1.1`, 'Host: 127.0.0.1'), 200)
 })
 
-test('any Range header selects existing bytes, the whole file, or nothing', () => {
+test('any Range header selects existing bytes, the whole file, or nothing', async () => {
   const whole = Array.from({ length: 20 }, (_, index) => index)
   const number = fc.oneof(fc.nat(30), fc.constantFrom(2 ** 53 - 1, 1e15, 1e20))
   const end = fc.option(number, { nil: undefined })
-  fc.assert(
+  await fc.assert(
     fc.property(end, end, (from, to) => {
       const range = rangeOf(`bytes=${from ?? ''}-${to ?? ''}`, whole.length)
       const given = range === 'none' ? [] : range ? whole.slice(range.offset, range.offset + range.length) : whole

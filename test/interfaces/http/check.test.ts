@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Ajv2020 } from 'ajv/dist/2020.js'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as schema from '../../../src/api/schema.ts'
 import { faultOf } from '../../../src/peer/http-client/check.ts'
 
@@ -53,9 +53,9 @@ const { value: values } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }))
 
-test('the validator agrees with a full JSON Schema library', () => {
+test('the validator agrees with a full JSON Schema library', async () => {
   const seen = { right: 0, wrong: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(schemas, fc.array(values, { maxLength: 10 }), (described, given) => {
       const isRight = ajv.compile(described)
       for (const value of given) {

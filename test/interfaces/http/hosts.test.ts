@@ -6,7 +6,7 @@ import { connect } from 'node:net'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemClock } from '../../../src/base/clock.ts'
 import { openGateway } from '../../../src/interfaces/gateway/server.ts'
 import { entranceOf } from '../../../src/interfaces/http/hosts.ts'
@@ -63,7 +63,7 @@ test('Host and Origin decide what a request is for', () => {
     assert.equal(entranceOf({ host, origin, ...more }, settings).kind, kind, `${host} ${origin}`)
 })
 
-test('the API is reached only from the origin that Host names', () => {
+test('the API is reached only from the origin that Host names', async () => {
   const name = fc.constantFrom(
     'nas.test',
     'files.test',
@@ -78,7 +78,7 @@ test('the API is reached only from the origin that Host names', () => {
     const isOwn = /^http:\/\/(localhost|127\.0\.0\.1)(:\d+)?$/.test(origin) || settings['page.origins'].includes(origin)
     assert.equal(['local', 'proxy'].includes(entranceOf({ host, origin }, settings).kind), isOwn && from === host)
   })
-  fc.assert(property, { seed: 1, numRuns: 2_000 })
+  await fc.assert(property, { seed: 1, numRuns: 2_000 })
 })
 
 test('a proxy publishes the page, and neither metrics, the version nor other protocols', async () => {

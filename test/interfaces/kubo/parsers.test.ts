@@ -1,7 +1,7 @@
 // Seeded fuzzing of the request parsers: any input gives a result or REQUEST_INVALID, and valid input is preserved.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { entryOf, segmentsOfFileName } from '../../../src/interfaces/http/kubo/entries.ts'
 import { partsOf } from '../../../src/interfaces/http/kubo/multipart.ts'
 import { Options } from '../../../src/interfaces/http/kubo/options.ts'
@@ -34,13 +34,13 @@ async function read(body, sizes) {
 
 test('parts arrive unchanged, however the body is divided', () =>
   fc.assert(
-    fc.asyncProperty(contents, cuts, async (texts, sizes) => assert.deepEqual(await read(bodyOf(texts), sizes), texts)),
+    fc.property(contents, cuts, async (texts, sizes) => assert.deepEqual(await read(bodyOf(texts), sizes), texts)),
     runs,
   ))
 
 test('a body without its closing boundary is refused', () =>
   fc.assert(
-    fc.asyncProperty(contents, cuts, fc.nat(), async (texts, sizes, at) => {
+    fc.property(contents, cuts, fc.nat(), async (texts, sizes, at) => {
       const body = bodyOf(texts)
       await assert.rejects(read(body.subarray(0, at % (body.length - 2)), sizes), { code: 'REQUEST_INVALID' })
     }),
@@ -49,7 +49,7 @@ test('a body without its closing boundary is refused', () =>
 
 test('a damaged body is read or refused', () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(60), textOf('\r\n', '--frontier', '-', '"', ';', '%', '\\', 'é')))
-  const property = fc.asyncProperty(contents, cuts, damage, async (texts, sizes, edits) => {
+  const property = fc.property(contents, cuts, damage, async (texts, sizes, edits) => {
     let body = bodyOf(texts).toString()
     for (const [at, length, text] of edits.slice(0, 3))
       body = body.slice(0, at % (body.length + 1)) + text + body.slice((at % (body.length + 1)) + length)
@@ -60,7 +60,7 @@ test('a damaged body is read or refused', () => {
 
 test('a path never has an empty name, a dot name or a slash in a name', () =>
   fc.assert(
-    fc.asyncProperty(textOf('/', '.', '..', '%2F', '%2e', '%', '%ff', '+', 'a'), async (filename) => {
+    fc.property(textOf('/', '.', '..', '%2F', '%2e', '%', '%ff', '+', 'a'), async (filename) => {
       for (const name of (await attempt(() => segmentsOfFileName(filename))) ?? [])
         assert.doesNotMatch(name, /^\.{0,2}$|\//)
     }),
@@ -74,7 +74,7 @@ test('options are read as Go reads them, or refused', async () => {
     [420, 16, 0, 12],
   )
   assert.equal(of('1h30m0.5s').durationMs('value'), 5_400_500)
-  const property = fc.asyncProperty(textOf(...'0189-+.xohmsµe '), async (text) => {
+  const property = fc.property(textOf(...'0189-+.xohmsµe '), async (text) => {
     for (const kind of ['integer', 'durationMs']) assert.ok(((await attempt(() => of(text)[kind]('value'))) ?? 0) >= 0)
   })
   await fc.assert(property, runs)
@@ -83,7 +83,7 @@ test('options are read as Go reads them, or refused', async () => {
 test('pin objects and filters are read or refused', () => {
   const value = fc.oneof(fc.jsonValue(), fc.constantFrom(treeCids[''], 'pinned', '2026-01-01T00:00:00Z', '{}', '5'))
   const keys = fc.constantFrom(...'cid name origins meta status limit before after match'.split(' '))
-  const property = fc.asyncProperty(fc.dictionary(keys, value, { maxKeys: 3 }), async (fields) => {
+  const property = fc.property(fc.dictionary(keys, value, { maxKeys: 3 }), async (fields) => {
     const pin = await attempt(() => pinIn(JSON.stringify({ cid: treeCids[''], ...fields })))
     const query = Object.entries(fields).map(([key, one]) => [key, typeof one === 'string' ? one : JSON.stringify(one)])
     const filter = await attempt(() => filterIn(new URLSearchParams(query)))

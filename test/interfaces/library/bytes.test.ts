@@ -7,7 +7,7 @@ import { Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { contentFrom } from '../../../src/interfaces/library/bytes.ts'
 import { chunks, link, temporary } from './peers.ts'
 
@@ -38,7 +38,7 @@ test('bytes, Blobs, streams and text are stored whole', async () => {
 test('text gives the same bytes wherever it is cut', async () => {
   const units = fc.array(fc.array(fc.constantFrom('a', 'é', '\ud83d', '\ude00')).map((some) => some.join('')))
   await fc.assert(
-    fc.asyncProperty(units, async (pieces) => {
+    fc.property(units, async (pieces) => {
       const bytes = await Array.fromAsync(contentFrom(chunks(...pieces), 'it', new AbortController().signal))
       assert.deepEqual(Buffer.concat(bytes), Buffer.from(pieces.join('')))
     }),

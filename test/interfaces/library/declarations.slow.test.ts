@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { API, type Checker, SignatureKind, SymbolFlags, type Type } from 'typescript/unstable/sync'
+import { API, type Checker, SignatureKind, SymbolFlags, type Type } from 'typescript/sync'
 import { describeOptions } from '../../../tools/describe-options.js'
 
 const root = join(import.meta.dirname, '../../..')
@@ -81,7 +81,7 @@ function* commentsIn(checker: Checker, type: Type, path: string): Generator<[str
 test('every option of every function and method has a comment', (t) => {
   const api = new API({ cwd: directory })
   t.after(() => api.close())
-  const project = api.updateSnapshot({ openProject: join(directory, 'tsconfig.json') }).getProjects()[0]!
+  const project = api.createSnapshot({ openProjects: [join(directory, 'tsconfig.json')] }).getProjects()[0]!
   const { checker } = project
   const index = checker.getSymbolAtLocation(project.program.getSourceFile(join(directory, 'index.d.ts'))!)!
 

@@ -1,7 +1,7 @@
 // The changes that a reader of any speed gets lead to the present subscribers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SubscriberChanges } from '../../../src/interfaces/library/subscriber-changes.ts'
 
 const readAll = async (changes, most = Number.POSITIVE_INFINITY) => {
@@ -18,7 +18,7 @@ test('the changes alternate for each peer, stay few, and end at the present subs
   const step = fc.record({ present: fc.subarray(['a', 'b', 'c']), reads: fc.nat(2) })
 
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 30, size: 'max' }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 30, size: 'max' }), async (steps) => {
       const changes = new SubscriberChanges()
       const read = []
       for (const { present, reads } of steps) {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { addStream, discardingWriter } from '../../../src/content/files/add/add.ts'
 import { defaultProfile } from '../../../src/content/files/unixfs/profiles.ts'
 import { toggled } from '../../../src/interfaces/page/selection.js'
@@ -23,7 +23,7 @@ test('the scripted SHA-256 is that of Node.js', () => {
 
 test('the page computes the CID that the peer does, at every depth of the tree', async () => {
   const shape = fc.record({ chunkBytes: fc.integer({ min: 8, max: 200 }), linksMax: fc.integer({ min: 2, max: 5 }) })
-  const property = fc.asyncProperty(fc.nat(600), shape, async (size, shape) => {
+  const property = fc.property(fc.nat(600), shape, async (size, shape) => {
     const profile = { ...defaultProfile, ...shape }
     const { cid } = await addStream({ writer: discardingWriter }, streamOf(noise(size)), { profile })
     assert.equal(await fileCid(new Blob([noise(size)]), shape), String(cid))
@@ -37,7 +37,7 @@ test('the page computes the CID that the peer does, at every depth of the tree',
   assert.equal(await fileCid(new Blob([noise(1_025)]), wide), String(cid))
 })
 
-test('no failure is retried for ever, and a refusal not at all', () => {
+test('no failure is retried for ever, and a refusal not at all', async () => {
   const status = fc.constantFrom(0, 400, 401, 403, 413, 500, 502, 503, 507)
   const code = fc.constantFrom(undefined, 'STOPPING', 'NO_PEER', 'NAME_INVALID', 'NEW_CODE')
   const property = fc.property(status, code, fc.nat(100), (status, code, failures) => {
@@ -47,10 +47,10 @@ test('no failure is retried for ever, and a refusal not at all', () => {
       assert.equal(reactionTo({ status, code }, failures), 'stop')
     for (const status of [0, 502]) assert.equal(reactionTo({ status }, failures), 'retry')
   })
-  fc.assert(property, options)
+  await fc.assert(property, options)
 })
 
-test('splitting keeps every item, within the limit and in as few runs as the order allows', () => {
+test('splitting keeps every item, within the limit and in as few runs as the order allows', async () => {
   const sum = (run: number[]) => run.reduce((a, b) => a + b, 0)
   const property = fc.property(fc.array(fc.nat(12)), (items) => {
     const runs = splitByWeight(items, (item) => item, 10)
@@ -60,10 +60,10 @@ test('splitting keeps every item, within the limit and in as few runs as the ord
       assert.ok(!runs[index + 1] || sum(run) + runs[index + 1][0] > 10)
     }
   })
-  fc.assert(property, options)
+  await fc.assert(property, options)
 })
 
-test('a click toggles one name, and gives its state to the range up to the anchor', () => {
+test('a click toggles one name, and gives its state to the range up to the anchor', async () => {
   const names = [...'abcdef']
   const one = fc.constantFrom(...names)
   const property = fc.property(fc.subarray(names), one, fc.option(one, { nil: undefined }), (before, name, anchor) => {
@@ -72,5 +72,5 @@ test('a click toggles one name, and gives its state to the range up to the ancho
     for (const other of names)
       assert.equal(after.has(other), other >= low && other <= high ? !before.includes(name) : before.includes(other))
   })
-  fc.assert(property, options)
+  await fc.assert(property, options)
 })

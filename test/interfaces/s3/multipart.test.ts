@@ -80,7 +80,7 @@ test('uploads are listed in pages, and end when they are aborted', async () => {
   const begun = []
   for (const key of ['b', 'a/1', 'b', 'a/2', 'c']) begun.push(await upload(`/listed/${key}`, []))
   const seen = []
-  for (let [key, id] = ['', '']; key !== undefined && seen.length < 9; ) {
+  for (let [key, id] = ['', '']; key !== undefined && seen.length < 9;) {
     const query = `delimiter=%2F&key-marker=${encodeURIComponent(key)}&max-uploads=1&upload-id-marker=${id}&uploads=`
     const page = await client.send('GET', `/listed?${query}`)
     seen.push(...page.all('Prefix'), ...page.all('UploadId'))

@@ -1,7 +1,7 @@
 // The parsers and signatures of the S3 server, against published vectors and seeded fuzzing.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import {
   attributesOf,
@@ -112,9 +112,9 @@ test('signed chunks and trailers are decoded, and none can be changed or left ou
     await assert.rejects(decodeExample(lines), codeIs(code))
 })
 
-test('chunks decode the same however the network splits them, and a prefix is never complete', () => {
+test('chunks decode the same however the network splits them, and a prefix is never complete', async () => {
   const chunks = fc.array(fc.uint8Array({ minLength: 1, maxLength: 40 }), { maxLength: 5 })
-  fc.assert(
+  await fc.assert(
     fc.property(chunks, fc.integer({ min: 1, max: 50 }), fc.nat(), (data, step, cut) => {
       const framed = data.flatMap((one) => [`${one.length.toString(16)}\r\n`, one, '\r\n'])
       const wire = Buffer.concat([...framed, '0\r\n'].map((one) => Buffer.from(one)))
@@ -140,7 +140,7 @@ test('a damaged chunked body is refused or yields the original bytes', async () 
   const wire = '4\r\n1234\r\n5\r\n56789\r\n0\r\nx-amz-checksum-crc32:y/Q5Jg==\r\n\r\n'
   assert.equal(await read(wire), '123456789')
   await fc.assert(
-    fc.asyncProperty(mutated(wire), async (damaged) => {
+    fc.property(mutated(wire), async (damaged) => {
       assert.equal((await unlessRefused(() => read(damaged))) ?? '123456789', '123456789')
     }),
     seeded,
@@ -162,17 +162,17 @@ test('a damaged URL or Authorization header is refused or means the same request
     mutated(headers.authorization).map((one) => [target, { ...headers, authorization: one }, meaning(target, headers)]),
   )
   await fc.assert(
-    fc.asyncProperty(cases, async ([url, given, expected]) => {
+    fc.property(cases, async ([url, given, expected]) => {
       assert.deepEqual((await unlessRefused(() => meaning(url, given))) ?? expected, expected)
     }),
     { ...seeded, numRuns: 1_000 },
   )
 })
 
-test('any key survives the URL', () => {
+test('any key survives the URL', async () => {
   const anyCharacter = fc.nat(0x2000).map((code) => String.fromCodePoint(code))
   const keys = fc.array(fc.oneof(fc.constantFrom(...'/.+% ?😀'), anyCharacter)).map((all) => all.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(keys, (key) => requestOf('GET', `/bucket/${encodePath(key)}`, {}).key === key),
     seeded,
   )
@@ -181,7 +181,7 @@ test('any key survives the URL', () => {
 test('damaged part lists and copy ranges are refused or valid', async () => {
   const part = (number) => `<Part><PartNumber>${number}</PartNumber><ETag>"a"</ETag></Part>`
   await fc.assert(
-    fc.asyncProperty(mutated(`<C>${part(1)}${part(20)}</C>`), mutated('bytes=10-20'), async (xml, header) => {
+    fc.property(mutated(`<C>${part(1)}${part(20)}</C>`), mutated('bytes=10-20'), async (xml, header) => {
       const parts = await unlessRefused(async () => listedParts(await readDocument([Buffer.from(xml)], 'C')))
       assert.ok(!parts?.[1] || parts[0].number < parts[1].number)
       const range = await unlessRefused(() => copiedRange(header, 100))
@@ -208,7 +208,7 @@ test('the CRCs have their check values, and those of parts combine into that of 
     for (const digit of '123456789') for (const hasher of [one, other]) hasher.update(Buffer.from(digit))
     assert.equal(Buffer.from(one.digest()).toString('hex'), check)
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 4 }), async (parts) => {
+      fc.property(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 4 }), async (parts) => {
         const digested = parts.map(async (part) => ({
           digest: await digestOf(algorithm, part),
           sizeBytes: part.length,
@@ -225,7 +225,7 @@ test('the CRCs have their check values, and those of parts combine into that of 
 
 const file = { cid: CID.parse('bafkqaaa'), mtimeMs: 1_500 }
 
-test('attributes always fit their limit, and junk in their place reads like a file from a disk', () => {
+test('attributes always fit their limit, and junk in their place reads like a file from a disk', async () => {
   const headers = headersToStore(new Map([['content-type', 'x'.repeat(3_560)]]))
   const runs = Array.from({ length: 10_000 }, (_, at) => ({ sizeBytes: at, count: 1 }))
   const multipart = {
@@ -255,7 +255,7 @@ test('attributes always fit their limit, and junk in their place reads like a fi
     checksum,
     multipart: { ...multipart, count: 2, runs: runs.slice(0, 2), digests: undefined },
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(valid.length - 1), fc.nat(255), (at, byte) => {
       const attributes = attributesOf({ ...file, extension: Uint8Array.from(valid).with(at, byte) })
       assert.match(etagOf(attributes), /^"[0-9a-f]{32}(-\d+)?"$/)

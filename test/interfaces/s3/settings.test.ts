@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { flag, maybe, message, row, text } from '../../../src/core/shapes.ts'
 import { lifecycleRules } from '../../../src/folders/bucket/formats.ts'
 import { headersShape } from '../../../src/interfaces/s3/attributes.ts'
@@ -54,7 +54,7 @@ function varied(tree) {
 /** Every input is refused with an error of the protocol, or passes `check`. Both must occur. */
 async function fuzz(inputs, read, check = () => {}) {
   const seen = new Set()
-  const property = fc.asyncProperty(inputs, async (input) => {
+  const property = fc.property(inputs, async (input) => {
     const [{ status, value, reason }] = await Promise.allSettled([Promise.try(read, input)])
     seen.add(status)
     if (reason) assert.ok([400, 403, 501].includes(s3ErrorOf(reason).status), reason)

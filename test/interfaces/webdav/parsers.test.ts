@@ -1,7 +1,7 @@
 // Seeded fuzz tests of the parsers for paths, the If header and XML.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   childrenOf,
   element,
@@ -34,7 +34,7 @@ function attempt(parser, input, Refused) {
   }
 }
 
-test('no URL gives a name that leads out of its directory', () => {
+test('no URL gives a name that leads out of its directory', async () => {
   const urls = madeOf(
     '/',
     '/',
@@ -53,13 +53,13 @@ test('no URL gives a name that leads out of its directory', () => {
     'a',
     'http://',
   )
-  check(urls, (url) => {
+  await check(urls, (url) => {
     for (const name of attempt(parsePath, `/${url}`, Refusal) ?? []) assert.doesNotMatch(name, /^\.{0,2}$|[/\0]/)
   })
 })
 
-test('any name survives its href, which is plain ASCII', () => {
-  check(
+test('any name survives its href, which is plain ASCII', async () => {
+  await check(
     fc.array(anyText.filter((name) => !/^\.{0,2}$|[/\0]/.test(name))),
     (path) => {
       assert.match(hrefOf(path, true), /^[\w/%.!~*'()-]+$/)
@@ -77,7 +77,7 @@ test('a URL is on this server if it has its host and port', () => {
   )
 })
 
-test('an If header is parsed to the lists that it was written from', () => {
+test('an If header is parsed to the lists that it was written from', async () => {
   const value = fc.oneof(
     fc.record({ kind: fc.constant('token'), value: madeOf('a', ':', '(', ')', '[').map((text) => `urn:${text}`) }),
     fc.record({ kind: fc.constant('etag'), value: madeOf('a', ' ', ']', ')', '<').map((text) => `"${text}"`) }),
@@ -86,7 +86,7 @@ test('an If header is parsed to the lists that it was written from', () => {
     fc.tuple(value, fc.boolean()).map(([one, isNegated]) => ({ ...one, isNegated })),
     { minLength: 1 },
   )
-  check(
+  await check(
     fc.tuple(fc.array(conditions, { minLength: 1 }), fc.boolean(), fc.constantFrom('', ' ', '\t ')),
     ([all, isTagged, space]) => {
       const lists = all.map((conditions, at) => ({ url: isTagged ? `/f/(${at})` : undefined, conditions }))
@@ -101,8 +101,8 @@ test('an If header is parsed to the lists that it was written from', () => {
   )
 })
 
-test('a malformed If header is refused, and never holds by being empty', () => {
-  check(madeOf('(', ')', '<', '>', '[', ']', '"', 'Not', ' ', '<a:b>', '["e"]', '(<a:b>)', 'W/'), (header) => {
+test('a malformed If header is refused, and never holds by being empty', async () => {
+  await check(madeOf('(', ')', '<', '>', '[', ']', '"', 'Not', ' ', '<a:b>', '["e"]', '(<a:b>)', 'W/'), (header) => {
     const lists = attempt(parseIf, header, Refusal)
     assert.ok(!lists || (lists.length > 0 && lists.every(({ conditions }) => conditions.length > 0)))
   })
@@ -111,8 +111,8 @@ test('a malformed If header is refused, and never holds by being empty', () => {
   assert.ok(holds(parseIf('(urn:uuid:1 Not ["a"])')[0], { etag: '"b"', tokens: ['urn:uuid:1'] }))
 })
 
-test('any text stays text in an element and in an attribute', () => {
-  check(anyText, (text) => {
+test('any text stays text in an element and in an attribute', async () => {
+  await check(anyText, (text) => {
     const root = parse(element('a', text, { b: text }).xml)
     const expected = Array.from(text, (one) =>
       (one < ' ' && !'\t\n\r'.includes(one)) || '\uFFFE\uFFFF'.includes(one) ? '\uFFFD' : one,
@@ -121,7 +121,7 @@ test('any text stays text in an element and in an attribute', () => {
   })
 })
 
-test('XML is either refused or written back with the same meaning', () => {
+test('XML is either refused or written back with the same meaning', async () => {
   const names = ['b', 'p:b', 'xml:b', 'xmlns:b', 'p:1', 'p:b:c', 'q:b', 'constructor:b', '__proto__:b', 'script']
   const attributes = [
     '',
@@ -149,14 +149,14 @@ test('XML is either refused or written back with the same meaning', () => {
     '</a><a>',
   )
   let accepted = 0
-  check(fc.array(fc.oneof(fc.constantFrom(...elements), debris), { maxLength: 3 }), (parts) => {
+  await check(fc.array(fc.oneof(fc.constantFrom(...elements), debris), { maxLength: 3 }), (parts) => {
     const root = attempt(parse, `<a xmlns="d" xmlns:p="u">${parts.join('')}</a>`, XmlError)
     if (!root) return
     accepted++
     assert.deepEqual(parse(serialize(root).xml), root)
   })
   assert.ok(accepted > 200)
-  check(fc.uint8Array(), (bytes) => void attempt(parse, bytes, XmlError))
+  await check(fc.uint8Array(), (bytes) => void attempt(parse, bytes, XmlError))
 })
 
 test('XML has no DOCTYPE, no entities of its own, and stays within its limits', async () => {

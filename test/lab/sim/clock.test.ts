@@ -1,26 +1,23 @@
 // Simulated time: the order of events, the settling of promises, and the clocks of individual peers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
 import { PeerClock, SimulatedTime } from '../../../src/lab/sim/clock.ts'
 
 test('events fire in the order of their due times, ties in the order in which they were made', async () => {
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.record({ at: fc.nat(50), cancelled: fc.boolean() }), { maxLength: 60 }),
-      async (made) => {
-        const time = new SimulatedTime()
-        const fired: number[] = []
-        const cancels = made.map(({ at }, index) => time.schedule(at, () => fired.push(index)))
-        for (const [index, { cancelled }] of made.entries()) if (cancelled) cancels[index]!()
-        await time.run(100)
-        const expected = [...made.keys()]
-          .filter((index) => !made[index]!.cancelled)
-          .sort((a, b) => made[a]!.at - made[b]!.at || a - b)
-        assert.deepEqual(fired, expected)
-      },
-    ),
+    fc.property(fc.array(fc.record({ at: fc.nat(50), cancelled: fc.boolean() }), { maxLength: 60 }), async (made) => {
+      const time = new SimulatedTime()
+      const fired: number[] = []
+      const cancels = made.map(({ at }, index) => time.schedule(at, () => fired.push(index)))
+      for (const [index, { cancelled }] of made.entries()) if (cancelled) cancels[index]!()
+      await time.run(100)
+      const expected = [...made.keys()]
+        .filter((index) => !made[index]!.cancelled)
+        .sort((a, b) => made[a]!.at - made[b]!.at || a - b)
+      assert.deepEqual(fired, expected)
+    }),
     { numRuns: 50 },
   )
 })

@@ -1,7 +1,7 @@
 // Compares the linearizability checker for buckets with a brute-force checker that tries every order.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { absent, checkObjects, isLinearizable } from '../../../src/lab/sim/buckets/linearizable.ts'
 import { Judged } from '../../../src/lab/sim/judged.ts'
 
@@ -14,7 +14,7 @@ function byEveryOrder(left, value = absent) {
   })
 }
 
-test('it accepts exactly the histories that some order explains', () => {
+test('it accepts exactly the histories that some order explains', async () => {
   const value = fc.constantFrom(absent, 'x', 'y')
   const action = fc.oneof(
     fc.record({ found: value }),
@@ -24,7 +24,7 @@ test('it accepts exactly the histories that some order explains', () => {
   const request = fc
     .tuple(action, fc.nat(6), fc.constantFrom(0, 1, 3, Infinity))
     .map(([does, startMs, tookMs]) => ({ ...does, startMs, endMs: startMs + tookMs }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(request, { maxLength: 6 }), (requests) => isLinearizable(requests) === byEveryOrder(requests)),
     { numRuns: 2_000 },
   )

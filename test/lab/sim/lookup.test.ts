@@ -1,7 +1,7 @@
 // Lookups in networks that are stored only as sorted IDs. Computed results are compared with a brute-force search.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { codeOf } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { limits } from '../../../src/core/limits.ts'
@@ -30,8 +30,8 @@ const options = {
   say: () => {},
 }
 
-test('node IDs are unique, and the nodes nearest to a key match a brute-force search', () => {
-  fc.assert(
+test('node IDs are unique, and the nodes nearest to a key match a brute-force search', async () => {
+  await fc.assert(
     fc.property(anyPopulation, anyKey, (population, key) => {
       const { ids, size } = population
       assert.equal(new Set(ids).size, size)
@@ -44,8 +44,8 @@ test('node IDs are unique, and the nodes nearest to a key match a brute-force se
   )
 })
 
-test('with all nodes online, every lookup finds the record, and each step comes nearer', () => {
-  fc.assert(
+test('with all nodes online, every lookup finds the record, and each step comes nearer', async () => {
+  await fc.assert(
     fc.property(anyPopulation, anyKey, fc.nat(), (population, key, someone) => {
       const asker = someone % population.size
       const world = new LookupWorld(population, 0)

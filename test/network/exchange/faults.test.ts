@@ -1,7 +1,7 @@
 // Fetching in virtual time over Bitswap, and from one good provider among any mix of faulty ones.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { times } from '../../../src/core/times.ts'
 import { bitswapProtocol, blockPart, messageOf } from '../../../src/network/exchange/bitswap-message.ts'
@@ -134,7 +134,7 @@ async function addFaulty(world: World, name: string, dag: Dag, plan: FaultPlan):
 test('one good provider is enough, however the others fail', async () => {
   const shape = fc.record({ leaves: fc.integer({ min: 1, max: 60 }), leafBytes: fc.constantFrom(100, 40_000, 300_000) })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       shape,
       fc.array(fault, { maxLength: 6 }),
       fc.nat(6),

@@ -1,7 +1,7 @@
 // While other threads hash received blocks, the answers keep their order, and every buffer returns to the pool.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
 import { varintBytes } from '../../../src/base/frames.ts'
 import { BlockMemory } from '../../../src/content/store/block-memory.ts'
@@ -23,7 +23,7 @@ const answers = fc.array(
 
 test('answers are reported in order, and before the end of their stream', async () => {
   await fc.assert(
-    fc.asyncProperty(answers, async (answers) => {
+    fc.property(answers, async (answers) => {
       const clock = new VirtualClock()
       const pool = new BlockMemory(0, (sizeBytes) => new ArrayBuffer(sizeBytes), slots)
       const blocks = answers.map(({ kind }, at) =>

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
 import { lentInMemoryMax } from '../../../src/content/store/memory-disk.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -26,7 +26,7 @@ const scene = fc.record({
 })
 
 test('reused buffers never mix the bytes of different blocks', async () => {
-  await fc.assert(fc.asyncProperty(scene, play), { numRuns: 60 })
+  await fc.assert(fc.property(scene, play), { numRuns: 60 })
 })
 
 async function play({ leaves, leafBytes, lies, diskMs, present, read, uses, cutMs }: Scene): Promise<void> {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as dagPb from '@ipld/dag-pb'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 import { sleep } from '../../../src/base/clock.ts'
@@ -33,7 +33,7 @@ import { dagOf } from './dags.ts'
 const { all, perFetch, perPeer } = exchangeLimits.extraBytesMax
 const bytes = fc.integer({ min: 0, max: 64 * MiB })
 
-test('a window grows within its budget, and shrinks no faster than the sender uses it up', () => {
+test('a window grows within its budget, and shrinks no faster than the sender uses it up', async () => {
   const samples = fc.record({
     extraBytes: bytes,
     receivedBytes: bytes,
@@ -41,7 +41,7 @@ test('a window grows within its budget, and shrinks no faster than the sender us
     elapsedMs: fc.integer({ min: 1, max: 5_000 }),
     roundTripMs: fc.integer({ min: 0, max: 1_000 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(samples, (sample) => {
       const after = extraBytesAfter(sample)
       assert.ok(after >= Math.max(0, sample.extraBytes - sample.receivedBytes))
@@ -52,9 +52,9 @@ test('a window grows within its budget, and shrinks no faster than the sender us
   )
 })
 
-test('from any size, a window settles at twice what its link carries in a round trip', () => {
+test('from any size, a window settles at twice what its link carries in a round trip', async () => {
   const roundTrips = fc.integer({ min: 1, max: 1_000 })
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, roundTrips, fc.integer({ min: 0, max: perPeer }), (linkBytes, roundTripMs, firstBytes) => {
       const carriedBytes = linkBytes + MiB / 4
       let extraBytes = firstBytes
@@ -71,9 +71,9 @@ test('from any size, a window settles at twice what its link carries in a round 
   )
 })
 
-test('greedy windows keep to the limits for a peer, a fetch and all fetches', () => {
+test('greedy windows keep to the limits for a peer, a fetch and all fetches', async () => {
   const steps = fc.array(fc.record({ peer: fc.nat(5), fetch: fc.nat(3), wanted: bytes }), { minLength: 30 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (taken) => {
       const budget = new WindowBudget()
       const fetches = [{}, {}, {}, {}]

@@ -2,7 +2,7 @@
 // and run at full speed when they are alone.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Bucket, filled, type Pace, Pacing } from '../../../src/network/exchange/pacing.ts'
 import { Throttle } from '../../../src/network/exchange/throttle.ts'
 import { VirtualClock } from '../../twins/clock.ts'
@@ -19,9 +19,9 @@ async function timed(world: World, peer: WorldPeer, dag: Dag, options: { backgro
   return world.clock.monotonicMs() - startMs
 }
 
-test('a bucket never grants more than its rate plus its capacity, however often it is used', () => {
+test('a bucket never grants more than its rate plus its capacity, however often it is used', async () => {
   const step = fc.record({ waitMs: fc.nat(5_000), takes: fc.nat(3_000_000) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), fc.integer({ min: 1, max: 10_000_000 }), (steps, rate) => {
       let bucket: Bucket = { bytes: 0, atMs: 0 }
       let [taken, last] = [0, 0]

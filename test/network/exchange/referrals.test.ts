@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { crowdProtocol, encodeQuestion, tagOf } from '../../../src/network/exchange/blocks-protocol.ts'
 import { serveBlocks } from '../../../src/network/exchange/blocks-server.ts'
 import { crowdLimits, crowdTimes } from '../../../src/network/exchange/crowd/limits.ts'
@@ -14,7 +14,7 @@ import { assertHas, World } from './world.ts'
 
 const block = { key: 'block', sizeBytes: 1_000 }
 
-test('referrals lead to the seeder in a few steps, and never to a refused peer', () => {
+test('referrals lead to the seeder in a few steps, and never to a refused peer', async () => {
   const peer = fc.nat(20).map(String)
   const step = fc.record({ asker: peer, refused: fc.option(peer) })
 
@@ -32,7 +32,7 @@ test('referrals lead to the seeder in a few steps, and never to a refused peer',
       for (let at = referral?.tag; at !== undefined; at = helperOf.get(at)) assert.ok(++hops <= crowdLimits.depthMax)
     }
   }
-  fc.assert(fc.property(fc.array(step, { maxLength: 80, size: 'max' }), holds))
+  await fc.assert(fc.property(fc.array(step, { maxLength: 80, size: 'max' }), holds))
 })
 
 test('a peer that has stopped asking is not named', () => {

@@ -1,7 +1,7 @@
 // Fetching content that is spread over many peers in groups of consecutive blocks, in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Block } from '../../../src/core/block.ts'
 import { limits } from '../../../src/core/limits.ts'
 import type { FindProviders } from '../../../src/core/ports.ts'
@@ -192,7 +192,7 @@ type Plan = typeof holder extends fc.Arbitrary<infer Value> ? Value : never
 test('in any placement, every block that a healthy peer has is fetched', async () => {
   const plans = fc.array(holder, { minLength: 1, maxLength: 14, size: 'max' })
   await fc.assert(
-    fc.asyncProperty(plans, fc.constantFrom(1, 5, 40), async (plans, groupBlocks) => {
+    fc.property(plans, fc.constantFrom(1, 5, 40), async (plans, groupBlocks) => {
       await using world = new World()
       const dag = dagOf({ leaves: 150, leafBytes: 100 })
       const { members, available } = await place(world, dag, groupBlocks, plans)

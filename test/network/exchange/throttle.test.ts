@@ -1,7 +1,7 @@
 // Upload and download limits in virtual time. Traffic is measured on the wire, at the sending machines.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Throttle, ThrottleShare } from '../../../src/network/exchange/throttle.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { type Dag, dagOf, leafOf, nodeOf } from './dags.ts'
@@ -160,7 +160,7 @@ for (const direction of ['uploadRate', 'downloadRate'])
 test('a throttle never passes more than its rate and one burst in any interval', async () => {
   const request = fc.record({ atMs: fc.nat(3_000), slices: fc.integer({ min: 1, max: 20 }) })
   await fc.assert(
-    fc.asyncProperty(fc.array(request), fc.integer({ min: 2_000, max: 50_000_000 }), async (requests, rate) => {
+    fc.property(fc.array(request), fc.integer({ min: 2_000, max: 50_000_000 }), async (requests, rate) => {
       const clock = new VirtualClock()
       const throttle = new Throttle({ clock })
       throttle.limit(rate)

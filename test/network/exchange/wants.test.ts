@@ -2,7 +2,7 @@
 // for a block that it lacks, and no block is outstanding at more than two suppliers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Block, codecs } from '../../../src/core/block.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { Wants } from '../../../src/network/exchange/wants.ts'
@@ -46,10 +46,10 @@ test('wants outstanding only at silent suppliers can be stolen as if unassigned'
   assert.equal(wants.steal(c, { most: 6, few: 2, silent: new Set([a, b]) }).length, 6)
 })
 
-test('every block that some supplier has is delivered, however the suppliers behave', () => {
+test('every block that some supplier has is delivered, however the suppliers behave', async () => {
   const has = fc.array(fc.tuple(...peers.map(() => fc.boolean())), { minLength: 12, maxLength: 12 })
   const turn = fc.record({ who: fc.nat(2), most: fc.nat(4), goes: fc.integer({ min: 0, max: 9 }).map((n) => n === 0) })
-  fc.assert(
+  await fc.assert(
     fc.property(has, fc.array(turn, { maxLength: 60 }), (has, turns) => {
       const wants = new Wants()
       const out = new Map(peers.map((peer) => [peer, new Set<number>()]))

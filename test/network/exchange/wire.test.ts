@@ -1,7 +1,7 @@
 // Both wire formats: encoded messages decode to the same values, and malformed input is refused cleanly.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { ByteReader } from '../../../src/base/frames.ts'
 import { fields } from '../../../src/base/protobuf.ts'
@@ -44,7 +44,7 @@ function heard(message: Uint8Array) {
 
 test('Bitswap messages survive an encoding round trip', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(want),
       fc.array(block),
       fc.array(fc.tuple(block, fc.boolean())),
@@ -100,7 +100,7 @@ test('all wants of a message are in one want-list, since some readers keep only 
 
 test('block protocol requests survive an encoding round trip', () =>
   fc.assert(
-    fc.asyncProperty(fc.constantFrom('want' as const, 'have' as const), fc.array(block), async (question, blocks) => {
+    fc.property(fc.constantFrom('want' as const, 'have' as const), fc.array(block), async (question, blocks) => {
       const cids = blocks.map(({ cid }) => cid)
       const decoded = decodeQuestion(await unframed([encodeQuestion(question, cids)]))
       assert.equal(decoded.question, question)

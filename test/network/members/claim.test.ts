@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { Claim } from '../../../src/core/member.ts'
 import { sleepersOf } from '../../../src/core/member.ts'
@@ -140,7 +140,7 @@ test('messages come back as they were sent', () => {
   assert.deepEqual(answers.compare.decode(answers.compare.encode({ ids })), { ids })
 })
 
-test('garbage causes an error with a message, never a crash', () => {
+test('garbage causes an error with a message, never a crash', async () => {
   const messages = [requests, rumours, ...Object.values(answers)]
   const readers = [decodeEntry, ...messages.map(({ decode }) => decode)]
   const values = fc.oneof(
@@ -157,7 +157,7 @@ test('garbage causes an error with a message, never a crash', () => {
       )
       .map((value) => encode(value)),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(values, (bytes) => {
       for (const read of readers) {
         try {

@@ -2,7 +2,7 @@
 // same list. The view and the digest depend only on that list.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { epochOf } from '../../../src/core/member.ts'
 import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
@@ -35,8 +35,8 @@ const bookOf = (list: Entry[]) => merge(empty, list).map
 const told = (map: EntryMap) => [...map.values()].map(({ id }) => id).sort()
 const together = (a: EntryMap, b: EntryMap) => merge(a, b.values()).map
 
-test('merging is commutative, associative and idempotent', () => {
-  fc.assert(
+test('merging is commutative, associative and idempotent', async () => {
+  await fc.assert(
     fc.property(entries, entries, entries, (a, b, c) => {
       const [x, y, z] = [bookOf(a), bookOf(b), bookOf(c)]
       assert.deepEqual(told(together(x, y)), told(together(y, x)))
@@ -47,8 +47,8 @@ test('merging is commutative, associative and idempotent', () => {
   )
 })
 
-test('the order of entries about one peer is total, and equal only for the same bytes', () => {
-  fc.assert(
+test('the order of entries about one peer is total, and equal only for the same bytes', async () => {
+  await fc.assert(
     fc.property(entries, (list) => {
       for (const a of list) {
         for (const b of list) {
@@ -60,8 +60,8 @@ test('the order of entries about one peer is total, and equal only for the same 
   )
 })
 
-test('a higher incarnation wins, and a notice wins over any claim', () => {
-  fc.assert(
+test('a higher incarnation wins, and a notice wins over any claim', async () => {
+  await fc.assert(
     fc.property(entries, (list) => {
       for (const [peer, entry] of bookOf(list)) {
         const about = list.filter((other) => other.peer === peer)
@@ -75,8 +75,8 @@ test('a higher incarnation wins, and a notice wins over any claim', () => {
   )
 })
 
-test('merge returns the changed entries, and digest and view depend only on the map', () => {
-  fc.assert(
+test('merge returns the changed entries, and digest and view depend only on the map', async () => {
+  await fc.assert(
     fc.property(entries, entries, (a, b) => {
       const before = bookOf(a)
       const { map, news } = merge(before, b)

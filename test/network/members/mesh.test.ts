@@ -2,7 +2,7 @@
 // little when one joins or leaves.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { memberLimits } from '../../../src/network/members/limits.ts'
@@ -55,7 +55,7 @@ test('a small cluster is a full mesh', () => {
   }
 })
 
-test('the mesh is symmetric and connected, with a bounded number of neighbours', () => {
+test('the mesh is symmetric and connected, with a bounded number of neighbours', async () => {
   const property = fc.property(sizes, fc.integer(), (count, seed) => {
     const peers = peersOf(count, seed)
     const lines = linesOf(peers)
@@ -68,14 +68,14 @@ test('the mesh is symmetric and connected, with a bounded number of neighbours',
     }
     assert.equal(reached(lines, peers[0]!).size, count)
   })
-  fc.assert(property, { numRuns: 30 })
+  await fc.assert(property, { numRuns: 30 })
 })
 
-test('the order in which others are known does not matter', () => {
+test('the order in which others are known does not matter', async () => {
   const property = fc.property(fc.shuffledSubarray(peersOf(80, 1), { minLength: 80 }), ([self, ...others]) => {
     assert.deepEqual([...neighboursAmong(self!, others)].sort(), [...neighboursAmong(self!, others.sort())].sort())
   })
-  fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: 20 })
 })
 
 test('500 members have similar numbers of connections and are within three hops of each other', () => {
@@ -86,7 +86,7 @@ test('500 members have similar numbers of connections and are within three hops 
   for (const peer of peers.slice(0, 50)) assert.ok(Math.max(...reached(lines, peer).values()) <= 3)
 })
 
-test('the mesh stays connected when half of the members fail at once', () => {
+test('the mesh stays connected when half of the members fail at once', async () => {
   const property = fc.property(fc.integer({ min: 40, max: 250 }), fc.integer(), (count, seed) => {
     const peers = peersOf(count, seed)
     const left = peers.slice(0, Math.ceil(count / 2))
@@ -94,10 +94,10 @@ test('the mesh stays connected when half of the members fail at once', () => {
     const lines = new Map(left.map((peer) => [peer, all.get(peer)!]))
     assert.equal(reached(lines, left[0]!).size, left.length)
   })
-  fc.assert(property, { numRuns: 30 })
+  await fc.assert(property, { numRuns: 30 })
 })
 
-test('a join or leave changes few connections', () => {
+test('a join or leave changes few connections', async () => {
   const property = fc.property(
     fc.integer({ min: memberLimits.meshFullMax + 2, max: 250 }),
     fc.integer(),
@@ -107,7 +107,7 @@ test('a join or leave changes few connections', () => {
       assert.ok(changed(linesOf(peers.slice(1)), linesOf(peers)).length <= most + memberLimits.meshCircles)
     },
   )
-  fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: 20 })
 })
 
 test('live members stay connected however many are dead, and most dead ones keep a live neighbour', () => {

@@ -103,7 +103,7 @@ export class Swarm {
     const last = heap.pop()!
     if (heap.length === 0) return
     heap[0] = last
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const left = 2 * at + 1
       const child = left + 1 < heap.length && isBefore(heap[left + 1]!, heap[left]!) ? left + 1 : left
       if (child >= heap.length || !isBefore(heap[child]!, last)) return

@@ -1,7 +1,7 @@
 // Encryption to a PeerId, and identities made from seeds.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { envelopesOf } from '../../../src/network/p2p/envelopes.ts'
@@ -10,7 +10,7 @@ import { identityFromSeed, newIdentity, peerIdOf, privateKeyOf } from '../../../
 const random = seededRandom(1)
 const sender = envelopesOf(newIdentity(), random)
 
-test('only the recipient opens an envelope, and only with its context', () => {
+test('only the recipient opens an envelope, and only with its context', async () => {
   const seeds = fc.uint8Array({ minLength: 32, maxLength: 32 })
   const property = fc.property(seeds, fc.uint8Array(), fc.uint8Array(), (seed, plain, context) => {
     const identity = identityFromSeed(seed)
@@ -19,7 +19,7 @@ test('only the recipient opens an envelope, and only with its context', () => {
     assert.equal(envelopesOf(identity, random).open(sealed, Uint8Array.of(...context, 0)), undefined)
     assert.equal(sender.open(sealed, context), undefined)
   })
-  fc.assert(property, { seed: 1, numRuns: 40 })
+  await fc.assert(property, { seed: 1, numRuns: 40 })
 })
 
 test('an identity that is not Ed25519 gets no envelope', () => {

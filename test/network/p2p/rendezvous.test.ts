@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
 import { multiaddr } from '@multiformats/multiaddr'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseRendezvous, rendezvousAddress, underSetting } from '../../../src/core/rendezvous.ts'
 import { claimedAddresses } from '../../../src/network/members/claimed-addresses.ts'
 import { isAddress } from '../../../src/network/p2p/addresses.ts'
@@ -29,7 +29,7 @@ test('the setting is off, public or a list of nodes, and a mistake is never take
     assert.throws(() => read(value), { code: 'CONFIG_INVALID', message: /HOST:PORT/ }, JSON.stringify(value))
 })
 
-test('an address keeps its key and its first nodes, survives libp2p, and is never cut from a claim', () => {
+test('an address keeps its key and its first nodes, survives libp2p, and is never cut from a claim', async () => {
   const node = fc.tuple(
     fc.oneof(fc.ipV4(), fc.stringMatching(/^[a-z]{1,128}$/, { size: 'max' })),
     fc.integer({ min: 1, max: 65_535 }),
@@ -46,7 +46,7 @@ test('an address keeps its key and its first nodes, survives libp2p, and is neve
     assert.deepEqual(parsed, { key, nodes: list.slice(0, parsed.nodes.split(',').length).join(), tail: `/p2p/${self}` })
     assert.ok(isAddress(whole) && claimedAddresses([...crowd, whole]).includes(address))
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
   for (const other of [`/memory/rendezvous:${key}@`, '/memory/rendezvous:k@public', '/memory/x'])
     assert.ok(!isAddress(other))
 })
@@ -75,7 +75,7 @@ test('an invite lists remotely reachable members in a field that earlier release
   }
 })
 
-test('a remotely reachable member is never crowded out of an invite', () => {
+test('a remotely reachable member is never crowded out of an invite', async () => {
   const address = fc
     .oneof(
       fc.ipV4(),
@@ -91,7 +91,7 @@ test('a remotely reachable member is never crowded out of an invite', () => {
       members.some(({ addresses }) => addresses.some(worksElsewhere)),
     )
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 test('doctor names what keeps the rendezvous from working, and is silent while nobody needs it', () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { peerIdFromString } from '@libp2p/peer-id'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { PeerId } from '../../../src/core/peer.ts'
 import { newIdentity, privateKeyOf } from '../../../src/network/p2p/identity.ts'
 import { Ed25519Signer } from '../../../src/network/p2p/signer.ts'
@@ -12,7 +12,7 @@ test('a signature is valid only for its bytes and signer, and libp2p accepts it'
   const [mine, other] = [new Ed25519Signer(identity), new Ed25519Signer(newIdentity())]
   const id = peerIdFromString(mine.self)
   assert.ok(id.type === 'Ed25519')
-  for (const bytes of fc.sample(fc.uint8Array({ maxLength: 300 }), 20)) {
+  for (const bytes of await fc.sample(fc.uint8Array({ maxLength: 300 }), 20)) {
     const signature = mine.sign(bytes)
     assert.ok(other.verify(mine.self, bytes, signature))
     assert.ok(await id.publicKey.verify(bytes, signature))

@@ -54,7 +54,7 @@ test('the byte limit of a circuit applies to each direction separately', async (
   const channel = new StreamChannel(stream, 'there' as PeerId, { clock: systemClock })
   const bytes = networkLimits.strangerCircuitBytes * 0.75
   await channel.write([new Uint8Array(bytes)])
-  for (let received = 0; received < bytes; ) for (const piece of (await channel.read())!) received += piece.byteLength
+  for (let received = 0; received < bytes;) for (const piece of (await channel.read())!) received += piece.byteLength
   const left = Number(connection.limits?.bytes)
   assert.ok(left > 0 && left < networkLimits.strangerCircuitBytes - bytes, `${left} bytes are left`)
 })

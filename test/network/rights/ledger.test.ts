@@ -1,7 +1,7 @@
 // The ledger: which machines can change rights, and how concurrent changes are resolved.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Graph } from '../../../src/network/rights/resolve.ts'
 import { levelIn } from '../../../src/network/rights/state.ts'
 import { signStatement } from '../../../src/network/rights/statement.ts'
@@ -86,7 +86,7 @@ test('after concurrent revocations, new content uses a key that no revoked machi
   await assert.rejects(revoked[0].keys.current(folder), refused(/no longer has access/))
 })
 
-test('machines with the same statements agree on all rights, and there is always an admin', () => {
+test('machines with the same statements agree on all rights, and there is always an admin', async () => {
   const who = fc.nat(signers.length - 1)
   const steps = fc.array(
     fc.oneof(
@@ -124,5 +124,5 @@ test('machines with the same statements agree on all rights, and there is always
       if (!['admin', 'member'].includes(machines.get(id)?.standing))
         assert.equal(levelIn(forwards.state, folder, id), 'none')
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  await fc.assert(property, { seed: 1, numRuns: 200 })
 })

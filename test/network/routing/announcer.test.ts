@@ -1,7 +1,7 @@
 // The announcer on a simulated DHT, in virtual time: what is announced where and when, and what failures and restarts do.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { sleep } from '../../../src/base/clock.ts'
@@ -55,7 +55,7 @@ function start(clock: VirtualClock, announcer: Awaited<ReturnType<typeof openAnn
 
 test('every root is announced to its nearest servers in every cycle, at any network size', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.integer({ min: 1, max: 120 }),
       fc.integer({ min: 1, max: 60 }),
       fc.integer(),

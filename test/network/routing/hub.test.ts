@@ -7,7 +7,7 @@ import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server as NetServer, type Socket } from 'node:net'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { sleep, systemClock } from '../../../src/base/clock.ts'
@@ -180,7 +180,7 @@ test('arbitrary bytes give well-formed peers or an error message', async () => {
     shapes.map((text) => Buffer.from(text)),
   )
   await fc.assert(
-    fc.asyncProperty(bodies, fc.constantFrom('application/json', 'application/x-ndjson'), async (body, type) => {
+    fc.property(bodies, fc.constantFrom('application/json', 'application/x-ndjson'), async (body, type) => {
       const answers = async () => new Response(new Uint8Array(body), { headers: { 'content-type': type } })
       const deps = { fetch: answers, isAddress, clock: systemClock, token: () => undefined }
       try {

@@ -1,7 +1,7 @@
 // Inner nodes and `provide` on a simulated DHT, in virtual time: what is announced, at which cost, and on what evidence.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { silentLog } from '../../../src/base/log.ts'
@@ -66,7 +66,7 @@ test('exactly the nodes below the current roots are renewed, across restarts and
   const actions = fc.array(fc.tuple(fc.constantFrom('pin', 'pin', 'unpin', 'run', 'crash'), index), { size: 'medium' })
 
   await fc.assert(
-    fc.asyncProperty(shapes, actions, async (shapes, actions) => {
+    fc.property(shapes, actions, async (shapes, actions) => {
       const world = await setUp()
       const nodes = world.files(4)
       for (const links of shapes) nodes.push(world.directory(links.map((at) => nodes[at % nodes.length])))

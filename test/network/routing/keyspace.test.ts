@@ -1,7 +1,7 @@
 // The keyspace against arithmetic on big integers, which is slow and obvious.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { compareDistance, sharedBits } from '../../../src/core/xor-distance.ts'
 import {
@@ -26,8 +26,8 @@ const pair = fc.tuple(position, position, fc.nat(32)).map(([a, b, same]) => {
   return [a, mixed] as const
 })
 
-test('nearer means a smaller XOR', () => {
-  fc.assert(
+test('nearer means a smaller XOR', async () => {
+  await fc.assert(
     fc.property(position, pair, (target, [a, b]) => {
       const difference = (numberOf(a) ^ numberOf(target)) - (numberOf(b) ^ numberOf(target))
       const expected = difference < 0n ? -1 : difference > 0n ? 1 : 0
@@ -36,8 +36,8 @@ test('nearer means a smaller XOR', () => {
   )
 })
 
-test('shared bits are those before the first difference', () => {
-  fc.assert(
+test('shared bits are those before the first difference', async () => {
+  await fc.assert(
     fc.property(pair, ([a, b]) => {
       const other = bitsOf(b)
       const first = [...bitsOf(a)].findIndex((bit, at) => bit !== other[at])
@@ -46,8 +46,8 @@ test('shared bits are those before the first difference', () => {
   )
 })
 
-test('prefixes are the first bits, and a position is within those that it begins with', () => {
-  fc.assert(
+test('prefixes are the first bits, and a position is within those that it begins with', async () => {
+  await fc.assert(
     fc.property(position, prefix, fc.nat(256), (at, some, count) => {
       assert.equal(prefixOf(at, count), bitsOf(at).slice(0, count))
       assert.equal(isWithin(at, some), bitsOf(at).startsWith(some))
@@ -56,8 +56,8 @@ test('prefixes are the first bits, and a position is within those that it begins
   )
 })
 
-test('the range of a subtree holds its positions and no others', () => {
-  fc.assert(
+test('the range of a subtree holds its positions and no others', async () => {
+  await fc.assert(
     fc.property(position, prefix, (at, some) => {
       const { from, to } = hexRange(some)
       assert.equal(from <= hexOf(at) && hexOf(at) < to, isWithin(at, some))

@@ -1,7 +1,7 @@
 // The decisions of the sweep and the results of exploring, checked against a fully known network.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { explore } from '../../../src/network/routing/explore.ts'
@@ -35,8 +35,8 @@ function network(count: number, seed: number) {
 const rootOf = (key: Uint8Array): Root => ({ key, position: positionOf(key), dueMs: 0, attempt: 1 })
 const neverAlone = () => false
 
-test('a lookup result contains all servers of the subtree that it covers', () => {
-  fc.assert(
+test('a lookup result contains all servers of the subtree that it covers', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 120 }), fc.integer(), (count, seed) => {
       const { servers, random } = network(count, seed)
       const position = positionOf(random.bytes(8))
@@ -69,7 +69,7 @@ test('each root goes to the servers that are nearest to it', () => {
 
 test('exploring finds all servers that the keys of its region need, in a few lookups', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 1, max: 400 }), fc.integer(), async (count, seed) => {
+    fc.property(fc.integer({ min: 1, max: 400 }), fc.integer(), async (count, seed) => {
       const { dht, random, deps } = network(count, seed)
       const key = random.bytes(34)
       const region = await explore(deps, key, neverAlone)
@@ -123,11 +123,11 @@ test('this peer is never among the servers that it announces to', async () => {
   assert.ok(!region.servers.has(self))
 })
 
-test('a region has one slot in every cycle', () => {
+test('a region has one slot in every cycle', async () => {
   const prefix = fc.string({ unit: fc.constantFrom('0', '1'), maxLength: 40 })
   const phase = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true })
   const cycleMs = routingTimes.announceEveryMs
-  fc.assert(
+  await fc.assert(
     fc.property(prefix, phase, fc.integer({ min: 0, max: 2 ** 42 }), (some, phase, nowMs) => {
       const slotMs = nextSlotMs(some, phase, nowMs)
       assert.ok(slotMs > nowMs && slotMs <= nowMs + cycleMs)

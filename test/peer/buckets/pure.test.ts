@@ -1,7 +1,7 @@
 // The decisions behind buckets: keys as paths, listings, and which commits may follow each other.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { plainCid } from '../../../src/core/sealed.ts'
 import { commitLimits } from '../../../src/folders/commits/limits.ts'
 import { emptyRegister, mayFollow, registers, withCommit } from '../../../src/folders/commits/register.ts'
@@ -12,17 +12,17 @@ import { mergeKeys, walkKeys } from '../../../src/folders/objects/listing.ts'
 const textOf = (pieces, maxLength) => fc.array(fc.constantFrom(...pieces), { maxLength }).map((all) => all.join(''))
 const odd = ['/', '/', 'a', '.', '..', '\0', '%', '%00', '25', '=s3=', '=s3+', '😀'.repeat(40), 'é'.repeat(61)]
 
-test('every key is a path of valid names that leads back to it, and plain keys are their own paths', () => {
+test('every key is a path of valid names that leads back to it, and plain keys are their own paths', async () => {
   const property = fc.property(textOf(odd, 10).filter(Boolean), (key) => {
     assert.ok(pathOfKey(key).every(isShortName))
     assert.equal(keyOfPath(pathOfKey(key)), key)
   })
-  fc.assert(property, { seed: 1, numRuns: 2_000 })
+  await fc.assert(property, { seed: 1, numRuns: 2_000 })
   assert.deepEqual(pathOfKey('2026/100% fun.jpg'), ['2026', '100% fun.jpg'])
   assert.deepEqual(pathOfKey('../a//b/'), ['=s3=..', 'a', '=s3=', 'b', '=s3='])
 })
 
-test('a file is listed only under a key that finds it again', () => {
+test('a file is listed only under a key that finds it again', async () => {
   const property = fc.property(
     fc.array(textOf(odd, 3).filter(isShortName), { minLength: 1, maxLength: 3 }),
     (names) => {
@@ -31,7 +31,7 @@ test('a file is listed only under a key that finds it again', () => {
       assert.deepEqual(pathOfKey(key), names)
     },
   )
-  fc.assert(property, { seed: 1, numRuns: 2_000 })
+  await fc.assert(property, { seed: 1, numRuns: 2_000 })
 })
 
 const byBytes = (a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b))
@@ -43,7 +43,7 @@ const seekIn = (keys, read = () => {}) =>
     }
   }
 
-test('a listing equals that of all keys, and reads one key for each line', () => {
+test('a listing equals that of all keys, and reads one key for each line', async () => {
   const text = (maxLength) => textOf(['a', 'b', '/', '\uffff', '😀'], maxLength)
   const sorted = fc.uniqueArray(text(5).filter(Boolean), { maxLength: 40 }).map((keys) => keys.sort(byBytes))
   const query = fc.record({ prefix: text(2), delimiter: text(2), after: text(3) })
@@ -64,10 +64,10 @@ test('a listing equals that of all keys, and reads one key for each line', () =>
       expected,
     )
   })
-  fc.assert(property, { seed: 1, numRuns: 1_000 })
+  await fc.assert(property, { seed: 1, numRuns: 1_000 })
 })
 
-test('no commit follows one of the same key that its author had not seen', () => {
+test('no commit follows one of the same key that its author had not seen', async () => {
   const state = plainCid(new Uint8Array(32))
   let merged = 0
   const steps = (writers) =>
@@ -101,6 +101,6 @@ test('no commit follows one of the same key that its author had not seen', () =>
     }
     assert.equal(registers.decode(registers.encode(register)).writers.length, register.writers.length)
   })
-  fc.assert(property, { seed: 1, numRuns: 40, endOnFailure: true })
+  await fc.assert(property, { seed: 1, numRuns: 40, endOnFailure: true })
   assert.ok(merged > 50, 'commits of different keys do not wait for each other')
 })

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CoverWorker } from '../../../src/content/pins/groups/cover-worker.ts'
 import { QuorumCoordinator } from '../../../src/content/records/coordinator.ts'
 import { RecordsClient } from '../../../src/content/records/peers.ts'
@@ -204,10 +204,10 @@ test('of two writers that race while a voter is off, one always wins and the oth
   }
 })
 
-test('a salvaged vote never removes the write that won instead', () => {
+test('a salvaged vote never removes the write that won instead', async () => {
   const written = (set, id, count) => issue(set, { id, context: versionOf(set) }, { store: '!old', count })
   const ids = ({ siblings }) => siblings.map(({ write }) => write.id)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(5), fc.nat(5), (length, lag) => {
       const history = [emptySet]
       for (let count = 1; count <= length; count++) history.push(written(history.at(-1), `w${count}`, count))

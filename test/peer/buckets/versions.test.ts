@@ -1,7 +1,7 @@
 // The bucket tree against a list that does what S3 specifies, and the rules of locks and lifecycle.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { dayMs } from '../../../src/base/quantities.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { KeyVersions } from '../../../src/folders/bucket/key-versions.ts'
@@ -77,7 +77,7 @@ test('versions follow the specification through edits on disks, purges and expir
   ]
   const steps = fc.array(fc.tuple(fc.constantFrom(...kinds), fc.nat(3)), { minLength: 15, maxLength: 30 })
   return fc.assert(
-    fc.asyncProperty(steps, async (steps) => {
+    fc.property(steps, async (steps) => {
       const folder = new Folder()
       await folder.write(1_000)
       await folder.set('Enabled')
@@ -198,9 +198,9 @@ test('undoing the deletion of all versions brings back the newest', async () => 
   assert.equal(await folder.sizeAt(folder.nowMs - 1), 1)
 })
 
-test('the paths of versions sort as their numbers do', () => {
+test('the paths of versions sort as their numbers do', async () => {
   const [number, pathOf] = [fc.oneof(fc.nat(2_000), fc.nat()), (number) => pathOfId(idFor(number, '')).join('/')]
-  fc.assert(fc.property(number, number, (a, b) => assert.equal(pathOf(a) < pathOf(b), a < b)))
+  await fc.assert(fc.property(number, number, (a, b) => assert.equal(pathOf(a) < pathOf(b), a < b)))
 })
 
 test('a document replaces a longer one whole', async () => {
@@ -211,7 +211,7 @@ test('a document replaces a longer one whole', async () => {
   }
 })
 
-test('no requests end a lock early, unless an admin bypasses governance mode', () => {
+test('no requests end a lock early, unless an admin bypasses governance mode', async () => {
   const retention = fc.record({ mode: fc.constantFrom('GOVERNANCE', 'COMPLIANCE'), untilMs: fc.nat(200) })
   const request = fc.record({ retention: fc.option(retention), hold: fc.constantFrom('ON', 'OFF', undefined) })
   const requests = fc.array(fc.tuple(request, fc.boolean(), fc.boolean()))
@@ -222,7 +222,7 @@ test('no requests end a lock early, unless an admin bypasses governance mode', (
     isAdmin,
     bypasses,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(retention, requests, ({ mode }, requests) => {
       let version = annotated(unannotated, { retention: { mode, untilMs: 100 }, hold: 'ON' }, at(0))
       for (const [request, isAdmin, bypasses] of requests)

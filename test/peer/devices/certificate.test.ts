@@ -6,7 +6,7 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import { certificateFor } from '../../../src/interfaces/http/devices/certificate.ts'
 import { selfSigned } from '../../../src/interfaces/http/devices/self-signed.ts'
@@ -20,7 +20,7 @@ test('any hosts, serial and date give a certificate that meets the rules of Appl
     serial: fc.uint8Array({ minLength: 16, maxLength: 16 }),
     nowMs: fc.integer({ min: 0, max: Date.UTC(2060, 0) }),
   })
-  const holds = fc.asyncProperty(subjects, async (subject) => {
+  const holds = fc.property(subjects, async (subject) => {
     const pem = await selfSigned(subject)
     const x509 = new X509Certificate(pem)
     const [fromMs, toMs] = [x509.validFromDate.getTime(), x509.validToDate.getTime()]

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parentOf } from '../../../src/peer/fuse/paths.ts'
 import { World } from './world.ts'
 
@@ -134,7 +134,7 @@ test(
   { skip: process.platform === 'win32' && 'Windows has no mounts' },
   (t) =>
     fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 80 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), async (steps) => {
         using world = await new World(t).start()
         const model = new Model(world)
         await model.run(steps)

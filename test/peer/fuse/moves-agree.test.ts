@@ -1,7 +1,7 @@
 // When another machine moves directories, a synchronized directory and a mount leave their ignored files at the same paths.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { databaseOf } from '../../../src/folders/disk/sqlite/journals.ts'
 import { pair } from '../../folders/disk/pair.ts'
 import { MapWorld } from './map-world.ts'
@@ -89,7 +89,7 @@ test('both keep every ignored file, share none, and move the same ones', { skip 
     change: fc.constantFrom<Change>(rename, reuse, swap, chain),
   })
 
-  const agree = fc.asyncProperty(situations, async ({ ignored, inUse, rules, change }) => {
+  const agree = fc.property(situations, async ({ ignored, inUse, rules, change }) => {
     const situation = { rules, ignored, inUse: inUse.filter((path) => ignored.includes(path)), changes: [change] }
     const onDisk = await inDirectory(t, situation)
 

@@ -4,7 +4,7 @@ import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { times } from '../../../src/core/times.ts'
 import {
   configKeys,
@@ -127,12 +127,12 @@ test('transfer limits are rates, and one that receivers would take for a stall i
   }
 })
 
-test('settings are shown as people write them, and read back as the same', () => {
+test('settings are shown as people write them, and read back as the same', async () => {
   assert.equal(showSetting('capacity', configKeys.capacity.fallback), '100GB')
   assert.equal(showSetting('repair.grace', configKeys['repair.grace'].fallback), '12h')
   assert.equal(showSetting('bootstrap', []), '(none)')
   for (const key of ['capacity', 'repair.grace', 'repair.rate', 'relay.rate'] as const)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(times.absenceMs), (value) => assert.equal(parseSetting(key, showSetting(key, value)), value)),
     )
 })

@@ -1,7 +1,7 @@
 // When a worker runs while its peer is idle, and which parts of a peer are resumed by an event or a batch.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Activity } from '../../../src/base/activity.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { WorkerLoop, whileActive } from '../../../src/base/worker.ts'
@@ -23,7 +23,7 @@ function started(result) {
 test('a poll follows every event within its period, is never early, and has no timer while idle', async () => {
   const gaps = fc.array(fc.integer({ min: 1, max: 4 * quietMs }), { maxLength: 12 })
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 5, max: quietMs - 2 }), gaps, async (delayMs, gapsMs) => {
+    fc.property(fc.integer({ min: 5, max: quietMs - 2 }), gaps, async (delayMs, gapsMs) => {
       const { clock, activity, steps, loop } = started(whileActive(delayMs))
       const events = [0]
       for (const gapMs of gapsMs) {

@@ -1,7 +1,7 @@
 // What an import from Kubo copies, skips and reports, and how it reads IPFS Cluster's state.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { parseRpcUrl } from '../../../src/peer/kubo/import/client.ts'
 import { clusterPinIn } from '../../../src/peer/kubo/import/cluster-state.ts'
@@ -36,7 +36,7 @@ function asExisting({ cid, label, copies = 3, expiresMs }) {
   return [cid, { label, copies, held: 1, state: 'copying', expires }]
 }
 
-test('every pin of Kubo or its cluster is copied or reported, once', () => {
+test('every pin of Kubo or its cluster is copied or reported, once', async () => {
   const property = fc.property(anyFacts, (facts) => {
     const { toCopy, present, left } = planImport(facts)
     const unexpired = facts.clusterPins.filter(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > nowMs)
@@ -45,17 +45,17 @@ test('every pin of Kubo or its cluster is copied or reported, once', () => {
     assert.deepEqual([...toCopy, ...present, ...left].map((pin) => pin.cid).sort(), [...new Set(all)].sort())
     if (facts.filesRoot) assert.equal(toCopy.find((pin) => pin.cid === facts.filesRoot).expiresMs, undefined)
   })
-  fc.assert(property, seeded)
+  await fc.assert(property, seeded)
 })
 
-test('a repetition copies nothing, and reports the same', () => {
+test('a repetition copies nothing, and reports the same', async () => {
   const property = fc.property(anyFacts, (facts) => {
     const first = planImport(facts)
     const second = planImport({ ...facts, existing: new Map(first.toCopy.map(asExisting)) })
 
     assert.deepEqual(second, { toCopy: [], present: first.toCopy, left: first.left })
   })
-  fc.assert(property, seeded)
+  await fc.assert(property, seeded)
 })
 
 test('an existing pin is made again if it is kept less well than Kubo kept it', () => {

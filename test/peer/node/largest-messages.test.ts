@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
 import { pinLimits } from '../../../src/content/pins/limits.ts'
@@ -69,8 +69,8 @@ function afterRotations(count: number, members: PeerId[]): Secrets {
   return secrets
 }
 
-test('members accept proofs of membership after any number of rotations', () => {
-  holds(most(limits.secretsKeptMax + 2), (rotations) => {
+test('members accept proofs of membership after any number of rotations', async () => {
+  await holds(most(limits.secretsKeptMax + 2), (rotations) => {
     const secrets = afterRotations(rotations, [self])
     const proof = new ValidSecrets(clock, { self, secrets, bootstrap: [] }).proof()!
     assert.equal(proof.byteLength, limits.proofBytes * (1 + Math.min(rotations, limits.secretsKeptMax)))
@@ -89,9 +89,9 @@ test('members accept proofs of membership after any number of rotations', () => 
   })
 })
 
-test('the largest membership messages are accepted', () => {
+test('the largest membership messages are accepted', async () => {
   const sizes = fc.tuple(most(limits.membersMax), most(limits.forgottenMax), most(memberLimits.claimAddressesMax))
-  holds(sizes, ([joined, notices, addresses]) => {
+  await holds(sizes, ([joined, notices, addresses]) => {
     const entries = map(joined, notices, addresses)
     for (const entry of entries.slice(0, 10)) assert.deepEqual(decodeEntry(entry.bytes), entry)
     const ids = entries.map(({ id }) => id)
@@ -118,8 +118,8 @@ test('the largest membership messages are accepted', () => {
   })
 })
 
-test('secrets, rotations and invites round-trip with the maximum number of members and addresses', () => {
-  holds(fc.tuple(most(limits.secretsKeptMax), most(limits.membersMax)), ([rotations, count]) => {
+test('secrets, rotations and invites round-trip with the maximum number of members and addresses', async () => {
+  await holds(fc.tuple(most(limits.secretsKeptMax), most(limits.membersMax)), ([rotations, count]) => {
     const secrets = afterRotations(rotations, peers.slice(0, count))
     assert.deepEqual(decodeSecrets(encodeSecrets(secrets)), secrets)
     const rotation = { by: self, generation: 1, secret: bytes(32), members: peers.slice(0, count), startedMs: 0 }
@@ -132,9 +132,9 @@ test('secrets, rotations and invites round-trip with the maximum number of membe
   })
 })
 
-test('the largest record messages are accepted', () => {
+test('the largest record messages are accepted', async () => {
   const sizes = fc.tuple(most(recordLimits.storesMax), most(16), most(limits.recordValueBytesMax))
-  holds(sizes, ([stores, siblings, valueBytes]) => {
+  await holds(sizes, ([stores, siblings, valueBytes]) => {
     const key = 'k'.repeat(limits.recordKeyBytesMax)
     const storeIds = Array.from({ length: stores }, () => Buffer.from(random.bytes(8)).toString('base64url'))
     const seen = new Map([...storeIds, 'own'].slice(-recordLimits.storesMax).map((id) => [id, 2 ** 40] as const))
@@ -165,10 +165,10 @@ test('the largest record messages are accepted', () => {
   })
 })
 
-test('the largest pin messages are accepted', () => {
+test('the largest pin messages are accepted', async () => {
   const sizes = fc.tuple(most(pinLimits.requestsMax), most(pinLimits.endedRequestsMax), most(pinLimits.perMessage))
   const block = Block.of(codecs.raw, Uint8Array.of(1))
-  holds(sizes, ([pinRequests, ended, pins]) => {
+  await holds(sizes, ([pinRequests, ended, pins]) => {
     const cid = block.cid.toString()
     const id = (index: number) => `${index}`.padStart(16, '0')
     const pin = {

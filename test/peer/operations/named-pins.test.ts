@@ -128,7 +128,7 @@ test('contended appends leave one pin, and every post', async () => {
   assert.deepEqual(await machines.pinned(), [value])
 
   const texts = new Set()
-  for (let next = value; next; ) {
+  for (let next = value; next;) {
     const post = await machines.call(machines[4].peer.dag.getValue(`${next}`, {}))
     texts.add(post.text)
     next = post.previous

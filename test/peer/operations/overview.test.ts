@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Liveness, MemberState } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
 import type { Change } from '../../../src/folders/map/changes.ts'
@@ -104,9 +104,9 @@ test('a join is listed at once and only once, even if the machine is offline by 
   assert.deepEqual(told(), ['joined'])
 })
 
-test('the last sample of each hour is kept for a week, and of each day for a year, in time order', () => {
+test('the last sample of each hour is kept for a week, and of each day for a year, in time order', async () => {
   const steps = fc.array(fc.integer({ min: 1, max: 3 * dayMs }), { maxLength: 300 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (steps) => {
       let [atMs, kept, all] = [1e12, [] as Sample[], [] as Sample[]]
       for (const step of steps) {

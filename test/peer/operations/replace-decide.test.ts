@@ -1,7 +1,7 @@
 // When a replaced pin may end, and when it may skip the trash.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decideReplacement } from '../../../src/peer/ground/pins/replace/decide.ts'
 
 const days = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z', undefined]
@@ -14,10 +14,10 @@ const facts = fc.record({
   maySkipTrash: fc.boolean(),
 })
 
-test('an old pin stays until the new one has every possible copy, and skips the trash only if nothing is lost', () => {
+test('an old pin stays until the new one has every possible copy, and skips the trash only if nothing is lost', async () => {
   const seen = new Set()
 
-  fc.assert(
+  await fc.assert(
     fc.property(facts, (given) => {
       const { old, successor, possibleCopies } = given
       const decision = decideReplacement(given)

@@ -1,7 +1,7 @@
 // The pure decisions of `wait`: when work is done or blocked, and which reasons a status gives.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decide, pinReasons, replicationReasons } from '../../../src/peer/health/wait/decide.ts'
 import { diskReasons } from '../../../src/peer/health/wait/disk-reasons.ts'
 import { patienceMs } from '../../../src/peer/health/wait/limits.ts'
@@ -15,8 +15,8 @@ const observation = fc.record({
   everyMs: fc.constantFrom(0, 1_000, 5_000, 60_000),
 })
 
-test('work is done only without reasons, and blocked only when each has stayed unchanged past its time limit', () => {
-  fc.assert(
+test('work is done only without reasons, and blocked only when each has stayed unchanged past its time limit', async () => {
+  await fc.assert(
     fc.property(fc.array(observation), (observations) => {
       const history = []
       let [firstSeen, nowMs] = [new Map(), 0]

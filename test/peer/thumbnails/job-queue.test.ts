@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { JobQueue } from '../../../src/peer/thumbnails/job-queue.ts'
 
 const limits = { runningMax: 2, waitingMax: 3 }
@@ -13,7 +13,7 @@ const steps = fc.array(fc.tuple(fc.constantFrom('ask', 'ask', 'leave', 'finish')
 
 test('jobs are bounded, shared, and begun only for clients that still wait', async () => {
   let refused = 0
-  const property = fc.asyncProperty(steps, async (steps) => {
+  const property = fc.property(steps, async (steps) => {
     const queue = new JobQueue<string>(limits)
     const clients = new Set<{ key: string; gone: AbortController }>()
     const running = new Set<{ key: string; signal: AbortSignal; finish: () => void }>()

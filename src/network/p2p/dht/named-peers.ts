@@ -30,7 +30,8 @@ export function skipUnreadablePeers({ network, rpc }: Pick<Kad, 'network' | 'rpc
   }
 
   const handle = rpc.handleMessage.bind(rpc)
-  rpc.handleMessage = (peer, message) => handle(peer, { ...message, providers: readablePeers(message.providers ?? []) })
+  rpc.handleMessage = (peer, message, options) =>
+    handle(peer, { ...message, providers: readablePeers(message.providers ?? []) }, options)
 }
 
 /** Each valid peer once, with its valid addresses. Of too many addresses, those that potluck can use are kept. */

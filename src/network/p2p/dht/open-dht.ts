@@ -70,9 +70,9 @@ export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Ka
   if (!isLan) postponeServing(deps, kad)
 
   const handle = kad.rpc.handleMessage.bind(kad.rpc)
-  kad.rpc.handleMessage = async (peer, message) => {
+  kad.rpc.handleMessage = async (peer, message, options) => {
     if (isLan && !admits(peer)) throw new NetError('OTHER_NETWORK', 'the remote peer is not on the local network')
-    return await handle(peer, message)
+    return await handle(peer, message, options)
   }
 
   const silent = new SilentServers(clock)

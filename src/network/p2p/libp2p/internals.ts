@@ -7,6 +7,7 @@ import { Socket } from 'node:net'
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { Identify } from '@libp2p/identify'
 import type {
+  AbortOptions,
   ComponentLogger,
   Connection,
   DialTransportOptions,
@@ -297,8 +298,8 @@ interface KadRequests {
 }
 
 /** The part of kad-dht that answers other peers' requests. Its method can be replaced. */
-export interface KadRpc {
-  handleMessage(peer: Libp2pPeerId, message: KadMessage): Promise<KadMessage | undefined>
+interface KadRpc {
+  handleMessage(peer: Libp2pPeerId, message: KadMessage, options?: AbortOptions): Promise<KadMessage | undefined>
 }
 
 /** Asks one server during a lookup. */

@@ -8,7 +8,6 @@ import type { Log } from '../../../base/log.ts'
 import { type DhtNetwork, privateDhtProtocol } from '../dht/dht.ts'
 import { skipUnreadablePeers } from '../dht/named-peers.ts'
 import { fitToOpenNetwork, lanDhtProtocol } from '../dht/open-dht.ts'
-import { acceptAllMultihashes } from '../dht/provider-keys.ts'
 import { skipRepeatedPeers } from '../dht/repeated-peers.ts'
 import { limitRoutingTable } from '../dht/routing-table.ts'
 import { ipnsValidator } from '../dht/values.ts'
@@ -58,8 +57,6 @@ export function adjustDht(
   deps: { node: Libp2p; neighborhood: Neighborhood; clock: Clock; log: Log },
   dht: DhtNetwork,
 ): void {
-  acceptAllMultihashes(dht.kad.rpc)
-
   if (dht.protocol === privateDhtProtocol) {
     skipRepeatedPeers(dht.kad.network, deps.clock)
     limitRoutingTable(deps, dht.kad)

@@ -182,7 +182,7 @@ async function* readChunks(content: AsyncIterable<Uint8Array>, sizeBytes: number
     if (filledBytes + piece.byteLength > remainingBytes)
       throw new NodeError('REQUEST_INVALID', 'the content is longer than its declared size')
 
-    for (let pieceOffset = 0; pieceOffset < piece.byteLength; ) {
+    for (let pieceOffset = 0; pieceOffset < piece.byteLength;) {
       const part = piece.subarray(pieceOffset, pieceOffset + chunk.byteLength - filledBytes)
       chunk.set(part, filledBytes)
       pieceOffset += part.byteLength

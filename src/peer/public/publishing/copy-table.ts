@@ -90,7 +90,7 @@ export class CopyTable {
 
   /** The IDs of all copies after `after`, in order. Like the next two, it sees only what has been flushed. */
   *ids(after = ''): Generator<string> {
-    for (let last = after; ; ) {
+    for (let last = after; ;) {
       const ids = this.#idsUnder('copy/', last, limits.tableBatchMax)
       yield* ids
       if (ids.length < limits.tableBatchMax) return

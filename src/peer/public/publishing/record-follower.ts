@@ -113,7 +113,7 @@ export class PublicationFollower extends WakeableWorker {
     this.#gap = undefined
     let recordCount = 0
 
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       this.#seenKeys = new Set()
       // `#endUnlisted` sees only the copies that have been flushed. A full disk must not keep it from seeing those.
       await table.flush().catch(logged(log, 'save the state of published content', signal))

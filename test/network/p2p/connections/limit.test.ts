@@ -7,7 +7,7 @@ import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createLibp2p } from 'libp2p'
 import { siteOf } from '../../../../src/network/p2p/addresses.ts'
 import { type Candidate, HandshakeLimiter, toEvict } from '../../../../src/network/p2p/connections/limit.ts'
@@ -46,11 +46,11 @@ test('the longest silent connection is evicted first, and useful ones last', () 
   )
 })
 
-test('a site with too many connections loses one first, however active they are', () => {
+test('a site with too many connections loses one first, however active they are', async () => {
   const any = fc.record({ isUseful: fc.boolean(), isBusy: fc.boolean(), ageMs: fc.nat(10 * idleMs) })
   const more = { minLength: networkLimits.connectionsPerSite + 1, maxLength: 2 * networkLimits.connectionsPerSite }
   const others = fc.array(any, { maxLength: networkLimits.connectionsPerSite })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(any, more), others, (crowd, honest) => {
       const candidates = [
         ...crowd.map((each) => candidate({ name: 'crowd', ...each })),

@@ -7,8 +7,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { seededRandom, systemRandom } from '../../../../src/base/random.ts'
-import { dhtKeys } from '../../../../src/core/dht-key.ts'
-import { acceptAllMultihashes } from '../../../../src/network/p2p/dht/provider-keys.ts'
+import { dhtKeys, isSha256Key } from '../../../../src/core/dht-key.ts'
 import { newIdentity } from '../../../../src/network/p2p/identity.ts'
 import { TableDatastore } from '../../../../src/network/p2p/libp2p/datastore.ts'
 import { createNode } from '../../../../src/network/p2p/libp2p/node.ts'
@@ -21,21 +20,27 @@ const random = seededRandom(5)
 const network = { kind: 'open' } as const
 const cidOf = (code: number, length: number) => CID.createV1(0x55, Digest.create(code, random.bytes(length)))
 
-/** A server as js-libp2p makes it. */
-async function unmodifiedServer(t: TestContext) {
+/** A server like those of js-libp2p before kad-dht 16.5, which take only SHA-256 keys. */
+async function refusingServer(t: TestContext) {
   const deps = { clock: systemClock, random: systemRandom, log: silentLog }
   const identity = newIdentity()
   const datastore = TableDatastore.open({ table: new MemoryTable(), ...deps })
   const options = { identity, listen: ['/ip4/127.0.0.1/tcp/0'], keyring: undefined, mdns: false }
   const { node, dhts } = await createNode({ ...deps, datastore, signer: new Ed25519Signer(identity) }, options)
-  for (const { kad } of dhts) Reflect.deleteProperty(kad.rpc, 'handleMessage')
+  for (const { kad } of dhts) {
+    const handle = kad.rpc.handleMessage.bind(kad.rpc)
+    kad.rpc.handleMessage = async (peer, message) => {
+      if (message.type.includes('PROVIDER') && !isSha256Key(message.key)) throw new Error('Invalid CID')
+      return await handle(peer, message)
+    }
+  }
   await node.start()
   t.after(() => node.stop())
   return node
 }
 
 test('a server that refuses a plain key still takes the rest, and providers are found by the fallback key', async (t) => {
-  const server = await unmodifiedServer(t)
+  const server = await refusingServer(t)
   await using provider = await testHost({ network })
   await using seeker = await testHost({ network })
   for (const host of [provider, seeker]) await server.dial(multiaddr(addressOf(host)))
@@ -47,7 +52,7 @@ test('a server that refuses a plain key still takes the rest, and providers are 
     assert.deepEqual(await Array.fromAsync(seeker.dht.findProviders(cid), ({ peer }) => peer), [provider.network.self])
 })
 
-test('a server answers for a plain key, with the servers near that key', async () => {
+test('a server answers for a plain key', async () => {
   await using server = await testHost({ network })
   await using provider = await testHost({ network, bootstrap: [addressOf(server)] })
   await until('they know each other', () => provider.dht.size() > 0)
@@ -55,8 +60,4 @@ test('a server answers for a plain key, with the servers near that key', async (
   const key = cid.multihash.bytes
   await provider.dht.addProviders({ peer: server.network.self, addresses: [] }, [key])
   assert.deepEqual(await Array.fromAsync(server.dht.findProviders(cid), ({ peer }) => peer), [provider.network.self])
-  const echo = { handleMessage: async (_, { type, key }) => ({ type, key, closer: [key] }) }
-  acceptAllMultihashes(echo)
-  const request = { type: 'GET_PROVIDERS', key }
-  assert.deepEqual(await echo.handleMessage(undefined, request), { ...request, closer: [key] })
 })

@@ -1,7 +1,7 @@
 // libp2p's datastore over a Table: reads see writes that are not flushed yet, and its size is limited.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Key } from 'interface-datastore'
 import { Activity } from '../../../../src/base/activity.ts'
 import { lineLog, silentLog } from '../../../../src/base/log.ts'
@@ -35,7 +35,7 @@ const step = fc.oneof(
 
 test('it behaves like a map, before and after its writes are durable, and after a clean restart', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
       const model = new Map<string, string>()
       let { table, clock, datastore } = open()
       for (const step of steps) {

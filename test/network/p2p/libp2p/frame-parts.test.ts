@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { multiaddrConnectionPair } from '@libp2p/utils'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FrameParts } from '../../../../src/network/p2p/libp2p/frame-parts.ts'
 import { type FrameHeader, rawStream } from '../../../../src/network/p2p/libp2p/internals.ts'
 import { yamuxWithWindows } from '../../../../src/network/p2p/libp2p/stream-windows.ts'
@@ -24,7 +24,7 @@ function stepsOf({ type, flag, streamID, length }: FrameHeader, data: Uint8Array
   return steps.map((step) => `${streamID} ${step}`)
 }
 
-test('streams are opened before their first byte and ended after their last, wherever a frame is cut', () => {
+test('streams are opened before their first byte and ended after their last, wherever a frame is cut', async () => {
   const number = fc.integer({ min: 0, max: 2 ** 32 - 1 })
   const frame = fc
     .tuple(fc.constantFrom(0, 0, 1, 2), fc.nat(15), number, number, fc.uint8Array({ maxLength: 40, size: 'max' }))
@@ -33,7 +33,7 @@ test('streams are opened before their first byte and ended after their last, whe
         ? { header: { type, flag, streamID, length: data.length }, data }
         : { header: { type, flag, streamID, length }, data: new Uint8Array(0) },
     )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame), fc.integer({ min: 1, max: 60 }), (frames, every) => {
       const bytes = Buffer.concat(frames.flatMap(({ header, data }) => [headerOf(header), data]))
       const parts = new FrameParts()

@@ -7,7 +7,7 @@ import type { MessageStream, StreamMessageEvent } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import type { NoiseComponents } from '@libp2p/noise'
 import { multiaddrConnectionPair } from '@libp2p/utils'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { AesDirection } from '../../../../src/network/p2p/libp2p/aes-records.ts'
 import { rawStream } from '../../../../src/network/p2p/libp2p/internals.ts'
 import { leanNoise } from '../../../../src/network/p2p/libp2p/lean-noise.ts'
@@ -46,7 +46,7 @@ test('messages of every size arrive as they were sent', async () => {
   const { from, to } = await securedPair()
   const sizes = fc.oneof(fc.integer({ min: 1, max: 3_000 }), fc.integer({ min: 60_000, max: 200_000 }))
   await fc.assert(
-    fc.asyncProperty(sizes, fc.nat(255), async (sizeBytes, first) => {
+    fc.property(sizes, fc.nat(255), async (sizeBytes, first) => {
       const bytes = Buffer.from(Uint8Array.from({ length: sizeBytes }, (_, at) => first + at * 7))
       const received = receive(to, sizeBytes)
       from.send(bytes)
@@ -86,7 +86,7 @@ for (const aes of [false, true])
       minLength: 1,
     })
     await fc.assert(
-      fc.asyncProperty(sizes, sizes, async (messages, cuts) => {
+      fc.property(sizes, sizes, async (messages, cuts) => {
         const sealed: Uint8Array[] = []
         rawStream(dialer).sendData = (data) => {
           sealed.push(data.slice())

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteReader } from '../../../../src/base/frames.ts'
 import { tcpEndpoint } from '../../../../src/network/p2p/addresses.ts'
 import { networkLimits } from '../../../../src/network/p2p/limits.ts'
@@ -29,7 +29,7 @@ test('messages survive a round trip', async () => {
   const port = fc.integer({ min: 1, max: 65_535 })
   const address = fc.tuple(fc.ipV4(), port).map(([host, number]) => at(`/ip4/${host}/tcp/${number}`))
   await fc.assert(
-    fc.asyncProperty(fc.array(address, { maxLength: networkLimits.punchAddressesMax }), async (addresses) => {
+    fc.property(fc.array(address, { maxLength: networkLimits.punchAddressesMax }), async (addresses) => {
       const read = decodePunch(await unframed(encodePunch({ type: 'connect', addresses })))
       assert.equal(read.type, 'connect')
       assert.deepEqual(read.type === 'connect' && read.addresses.map(String), addresses.map(String))
@@ -37,7 +37,7 @@ test('messages survive a round trip', async () => {
   )
 })
 
-test('arbitrary bytes either decode or are refused with a reason', () => {
+test('arbitrary bytes either decode or are refused with a reason', async () => {
   const hostile = fc.oneof(
     fc.uint8Array({ maxLength: 300 }),
     // Nearly right: a type, then fields of any kind.
@@ -46,7 +46,7 @@ test('arbitrary bytes either decode or are refused with a reason', () => {
       .array(fc.uint8Array({ maxLength: 9 }), { maxLength: 40 })
       .map((all) => Uint8Array.from([0x08, 0x64, ...all.flatMap((each) => [0x12, each.byteLength, ...each])])),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(hostile, (input) => {
       try {
         const message = decodePunch(input)

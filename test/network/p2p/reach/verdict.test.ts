@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { reachableFrom, withoutLoopback } from '../../../../src/network/p2p/addresses.ts'
 import { DialOrder } from '../../../../src/network/p2p/connections/dial-order.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
@@ -99,7 +99,7 @@ test('each case has an explanation that says what to do', () => {
   assert.match(say({ mapped: true }), /although the router maps a port/)
 })
 
-test("a dial-back goes only to the requester's own addresses", () => {
+test("a dial-back goes only to the requester's own addresses", async () => {
   const near = ['192.168.1.9/24']
   assert.deepEqual(ownAddresses(['/ip4/8.8.8.8/tcp/4101', '/ip4/1.1.1.1/tcp/80'], '8.8.8.8', near), [
     '/ip4/8.8.8.8/tcp/4101',
@@ -112,7 +112,7 @@ test("a dial-back goes only to the requester's own addresses", () => {
     fc.tuple(hosts, fc.integer({ min: 1, max: 65_535 })).map(([host, port]) => `/ip4/${host}/tcp/${port}`),
     fc.constantFrom('nonsense', '/dns4/bank.example/tcp/443', '/ip4/8.8.8.8/udp/53', '/ip6/::1/tcp/1', ''),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text, { maxLength: 40 }), fc.constantFrom('8.8.4.4', '203.0.113.9'), (named, observed) => {
       const dialed = ownAddresses(named, observed, near)
       assert.ok(dialed.length <= 8)

@@ -1,7 +1,7 @@
 // Messages of circuit relay v2: round trips, the encoding of another implementation, and malformed input.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   type CircuitMessage,
   circuitStatus,
@@ -24,8 +24,8 @@ const message: fc.Arbitrary<CircuitMessage> = fc.record(
 )
 const reservation = fc.record({ expires: count, addresses: fc.array(bytes, { maxLength: 5 }) })
 
-test('messages survive a round trip', () => {
-  fc.assert(
+test('messages survive a round trip', async () => {
+  await fc.assert(
     fc.property(message, reservation, (plain, place) => {
       const whole = { ...plain, reservation: place }
       assert.deepEqual(plainOf(decodeCircuit('hop', encodeCircuit('hop', whole))), plainOf(whole))
@@ -52,8 +52,8 @@ test('a limit of 0 means no limit', () => {
   assert.equal(decodeCircuit('hop', Uint8Array.of(8, 2, 34, 4, 8, 0, 16, 0)).limits, undefined)
 })
 
-test('malformed input is refused or ignored, and never causes an unexpected error', () => {
-  fc.assert(
+test('malformed input is refused or ignored, and never causes an unexpected error', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (noise) => {
       try {
         decodeCircuit('hop', noise)

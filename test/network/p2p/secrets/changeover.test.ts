@@ -1,7 +1,7 @@
 // The secret from before roles: whom it admits, and for how long.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { times } from '../../../../src/core/times.ts'
 import { handedToAdmin } from '../../../../src/network/p2p/secrets/changeover.ts'
@@ -41,7 +41,7 @@ function admitted(secrets, clock, bootstrap = []) {
 
 test('whatever follows, the old secret admits exactly the awaited peers that are not excluded', async () => {
   const step = fc.constantFrom('rotate', 'rotate', 'rotate', 'wait', 'exclude nas', 'laptop returns')
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 30, size: 'max' }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 30, size: 'max' }), async (steps) => {
     const clock = new VirtualClock()
     const expected = new Set([laptop, nas, hub])
     let members = [desk, laptop, nas]

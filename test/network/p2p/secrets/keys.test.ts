@@ -1,7 +1,7 @@
 // Keys, proofs and invites: they are the same on every machine, and every typo is detected.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../../src/base/random.ts'
 import type { NetError } from '../../../../src/network/p2p/errors.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
@@ -65,8 +65,8 @@ const invite = fc
   .map(([kind, bytes, generation, addresses]) => ({ key: { kind, bytes }, generation, addresses }))
 const key = { kind: 'member' as const, bytes: secret }
 
-test('an invite is one shell word and survives a round trip', () => {
-  fc.assert(
+test('an invite is one shell word and survives a round trip', async () => {
+  await fc.assert(
     fc.property(invite, (given) => {
       const line = encodeInvite(given)
       assert.match(line, /^[A-Za-z0-9_-]+$/)
@@ -81,9 +81,9 @@ test('loopback addresses are left out of an invite when there are others', () =>
   assert.deepEqual(decodeInvite(encodeInvite({ key, generation: 0, addresses: [all[0]!] })).addresses, [all[0]])
 })
 
-test('a changed, missing or added letter is noticed', () => {
+test('a changed, missing or added letter is noticed', async () => {
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
-  fc.assert(
+  await fc.assert(
     fc.property(invite, fc.nat(), fc.constantFrom(...letters), fc.constantFrom(0, 1), (given, where, letter, kept) => {
       const line = encodeInvite(given)
       const start = line.indexOf('-') + 1
@@ -115,8 +115,8 @@ test('an invite line that cannot work says why', () => {
   assert.match(reason(`potluck1-${'A'.repeat(10_000)}`), /too long/)
 })
 
-test('an invite is found however mail and chat programs wrap and quote it', () => {
-  fc.assert(
+test('an invite is found however mail and chat programs wrap and quote it', async () => {
+  await fc.assert(
     fc.property(invite, fc.integer({ min: 20, max: 80 }), (given, width) => {
       const line = encodeInvite(given)
       const parts = line.match(new RegExp(`.{1,${width}}`, 'g'))!

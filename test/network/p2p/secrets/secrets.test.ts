@@ -1,7 +1,7 @@
 // The `Secrets` value: the result of a rotation, which of two rotations wins, and the current and older stored formats.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { sameBytes } from '../../../../src/base/bytes.ts'
 import { codeOf } from '../../../../src/base/errors.ts'
 import { limits } from '../../../../src/core/limits.ts'
@@ -91,8 +91,8 @@ const rank: fc.Arbitrary<Rank> = fc.record({
   hash: fc.uint8Array({ minLength: 32, maxLength: 32 }),
 })
 
-test('the same rotation wins in any order of arrival', () => {
-  fc.assert(
+test('the same rotation wins in any order of arrival', async () => {
+  await fc.assert(
     fc.property(fc.array(rank, { minLength: 1, maxLength: 6 }), fc.nat(), (ranks, seed) => {
       const best = (order: Rank[]) => order.reduce((held, next) => (outranks(next, held) ? next : held))
       const turned = ranks.map((_, index) => ranks[(index + seed) % ranks.length]!)
@@ -118,9 +118,9 @@ test('stored secrets survive a round trip, and a bare secret keeps the older for
     assert.deepEqual(decodeSecrets(encodeSecrets(secrets)), secrets)
 })
 
-test('damaged bytes are always refused with the same message', () => {
+test('damaged bytes are always refused with the same message', async () => {
   const whole = encodeSecrets(after(first))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
       for (const bad of [whole.subarray(0, at), whole.map((byte, index) => (index === at ? byte ^ change : byte))]) {
         try {
@@ -147,10 +147,10 @@ test('a hub gets the network key alone, and invites only hubs', () => {
   assert.throws(() => inviteLine(hub, { hub: false, addresses: [] }), { code: 'NOT_A_MEMBER' })
 })
 
-test('a sealed message opens with its key, for its topic and author, and in no other way', () => {
+test('a sealed message opens with its key, for its topic and author, and in no other way', async () => {
   const key = bytes(5)
   const envelope = { topic: 'a', from: ann }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), (plain, at) => {
       const sealed = seal(key, new Uint8Array(12).fill(7), envelope, plain)
       assert.equal(Buffer.compare(unseal(key, envelope, sealed)!, plain), 0)
@@ -164,19 +164,19 @@ test('a sealed message opens with its key, for its topic and author, and in no o
   )
 })
 
-test('a rotation is accepted only exactly as it was signed', () => {
+test('a rotation is accepted only exactly as it was signed', async () => {
   const [signer, other] = [new Ed25519Signer(newIdentity()), new Ed25519Signer(newIdentity())]
   const given = rotation({ by: signer.self })
   const signed = signRotation(signer, given)
   assert.deepEqual(openRotation(other, signed), given)
   assert.throws(() => openRotation(other, signRotation(other, given)), { code: 'ROTATION_REFUSED' })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(signed.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
       const forged = signed.map((byte, index) => (index === at ? byte ^ change : byte))
       assert.throws(() => openRotation(other, forged), { code: 'ROTATION_REFUSED' })
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (garbage) => {
       assert.equal(decodeRotation(garbage), undefined)
     }),

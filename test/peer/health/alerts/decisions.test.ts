@@ -2,7 +2,7 @@
 // household.slow.test.ts has them at work in whole peers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { nextStep } from '../../../../src/peer/health/alerts/incidents.ts'
 import { routersIn } from '../../../../src/peer/health/alerts/networks.ts'
 import { safetyOf } from '../../../../src/peer/health/findings/verdict.ts'
@@ -127,9 +127,9 @@ test('the router of an interface is found in the tables of Linux', () => {
   assert.equal(routersIn(routes, neighbor('0x0')).size, 0)
 })
 
-test('merging reported absences never adds time that no member observed', () => {
+test('merging reported absences never adds time that no member observed', async () => {
   const span = fc.nat(30 * dayMs)
-  fc.assert(
+  await fc.assert(
     fc.property(span, span, span, span, (own, ownMore, told, toldMore) => {
       const nowMs = 100 * dayMs
       const heard = { watchedMs: told, seenAgoMs: told + toldMore }
@@ -140,8 +140,8 @@ test('merging reported absences never adds time that no member observed', () => 
   )
 })
 
-test('begin and end alerts alternate, follow the problem list, and stay few when it flaps', () => {
-  fc.assert(
+test('begin and end alerts alternate, follow the problem list, and stay few when it flaps', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 300_000 }), { maxLength: 300, size: 'max' }), (spans) => {
       const events = []
       let [incident, nowMs] = [undefined, 0]

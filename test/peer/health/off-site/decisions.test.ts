@@ -1,7 +1,7 @@
 // The pure decisions about copies in other houses: where they go, when they stay, and what is said when one is missing.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { planPin } from '../../../../src/content/pins/coordinator/plan.ts'
 import { siteCauses, whyOnOneSite } from '../../../../src/content/pins/safety/sites.ts'
 import { joinOnOneSite } from '../../../../src/content/pins/verdict.ts'
@@ -41,8 +41,8 @@ function roundsOf(all, copies) {
   assert.fail('the copies keep moving')
 }
 
-test('off-site copies are displaced only by each other and by the first copy at home', () => {
-  forAll((all, copies) => {
+test('off-site copies are displaced only by each other and by the first copy at home', async () => {
+  await forAll((all, copies) => {
     const homes = all.filter(({ kind }) => kind === 'open').map(({ zone }) => zone)
     const elsewhere = (some) =>
       some.filter(({ kind, zone }) => kind === 'storage' || (homes.length > 0 && !homes.includes(zone))).length
@@ -51,17 +51,17 @@ test('off-site copies are displaced only by each other and by the first copy at 
   })
 })
 
-test('a storage machine gets a copy even if no zone is set, and so does another machine', () => {
-  forAll((placed, copies) => {
+test('a storage machine gets a copy even if no zone is set, and so does another machine', async () => {
+  await forAll((placed, copies) => {
     const all = placed.map((one) => ({ ...one, zone: 'home' }))
     const kinds = (some) => new Set(some.map(({ kind }) => kind === 'storage')).size
     if (copies > 1) assert.equal(kinds(roundsOf(all, copies).at(-1)), kinds(all))
   })
 })
 
-test('an off-site copy needs a proof in a second zone that is named, and not merely spelled differently', () => {
+test('an off-site copy needs a proof in a second zone that is named, and not merely spelled differently', async () => {
   const seen = new Set()
-  forAll((all, copies) => {
+  await forAll((all, copies) => {
     const proven = all.filter(({ holds }) => holds)
     const evidence = { copies, allowed: all.map(memberOf), proven: proven.map(memberOf), obstacles: () => () => 'room' }
     const cause = whyOnOneSite(evidence)

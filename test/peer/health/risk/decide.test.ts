@@ -1,7 +1,7 @@
 // The decisions of the risk report, against a model in which it is known who really has a copy.
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   conclude,
   exposureOfRecord,
@@ -42,7 +42,7 @@ function exposureIn(all, { isReported = true } = {}) {
   return exposureOfCopies(evidence, { targets: new Set([target]), silent: new Set(peers(({ isSilent }) => isSilent)) })
 }
 
-test('"proven" means that losing the machine loses nothing, and "loss" that no copy survives', () => {
+test('"proven" means that losing the machine loses nothing, and "loss" that no copy survives', async () => {
   const seen = new Set()
   const holds = fc.property(machines, (all) => {
     const [own, ...others] = all
@@ -55,21 +55,21 @@ test('"proven" means that losing the machine loses nothing, and "loss" that no c
     if (level === levels.unknown) assert.ok(others.some(({ isOpen }) => isOpen) && obstacles.length > 0)
     if (others.some(({ state, isSilent }) => state === 'held' && !isSilent)) assert.equal(level, levels.proven)
   })
-  fc.assert(holds, seeded)
+  await fc.assert(holds, seeded)
   assert.equal(seen.size, 3)
 })
 
-test('less evidence never makes anything proven', () => {
+test('less evidence never makes anything proven', async () => {
   const holds = fc.property(machines, (all) => {
     assert.equal(exposureIn(all, { isReported: false }).level, levels.unknown)
     const silenced = exposureIn(all.map((one) => ({ ...one, isSilent: true })))
     assert.ok(silenced.level >= exposureIn(all).level)
     assert.equal(silenced.level === levels.proven, !all[0].isOpen)
   })
-  fc.assert(holds, seeded)
+  await fc.assert(holds, seeded)
 })
 
-test('a record is proven only by a current copy that another member has sent', () => {
+test('a record is proven only by a current copy that another member has sent', async () => {
   const holds = fc.property(machines, (all) => {
     const copies = all.flatMap(({ peer, luck, isSilent }) => (isSilent ? [] : [{ peer, isCurrent: luck }]))
     const silent = new Set(all.flatMap(({ peer, isSilent }) => (isSilent ? [peer] : [])))
@@ -81,7 +81,7 @@ test('a record is proven only by a current copy that another member has sent', (
     if (level === levels.loss) assert.ok(!others.some(({ luck }) => luck))
     if (level === levels.unknown) assert.ok(others.some(({ isSilent }) => isSilent))
   })
-  fc.assert(holds, seeded)
+  await fc.assert(holds, seeded)
 })
 
 test('a late write turns unknown into loss, and changes nothing else', () => {
@@ -89,7 +89,7 @@ test('a late write turns unknown into loss, and changes nothing else', () => {
   assert.deepEqual([early.join(), late.join()], ['0,1,2', '0,2,2'])
 })
 
-test('findings count everything, name a limited number, and the worst gives the verdict', () => {
+test('findings count everything, name a limited number, and the worst gives the verdict', async () => {
   const parts = fc.array(fc.constantFrom(0, 1, 2), { maxLength: 600, size: 'max' })
   const holds = fc.property(fc.oneof(parts, fc.array(fc.constantFrom(0, 1))), fc.boolean(), (all, isSoleAdmin) => {
     const tally = new RiskTally('files')
@@ -106,7 +106,7 @@ test('findings count everything, name a limited number, and the worst gives the 
       assert.deepEqual([count, bytes, items.length], [length, 10 * length, Math.min(length, riskLimits.itemsMax)])
     }
   })
-  fc.assert(holds, { ...seeded, numRuns: 200 })
+  await fc.assert(holds, { ...seeded, numRuns: 200 })
 })
 
 test('the loss of one folder does not hide that the records of another are in doubt', () => {

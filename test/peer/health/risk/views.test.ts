@@ -1,7 +1,7 @@
 // `wait` and `risk` are views of the findings of `status`, and contradict it in neither direction.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { findingsOf } from '../../../../src/peer/health/findings/list.ts'
 import { safetyOf } from '../../../../src/peer/health/findings/verdict.ts'
 import { waitReasonsOf } from '../../../../src/peer/health/findings/views.ts'
@@ -30,8 +30,8 @@ const factsOf = (disk, more) => ({
 })
 const here = { targets: new Set(['self']), isSelfLost: true, isPartOfZoneReport: false }
 
-test('with proven copies, wait and risk find something exactly if status is not plainly safe', () => {
-  fc.assert(
+test('with proven copies, wait and risk find something exactly if status is not plainly safe', async () => {
+  await fc.assert(
     fc.property(ofDisk, blocking, (disk, more) => {
       const facts = factsOf(disk, more)
       const isSafe = safetyOf(facts).message === 'the folder docs is safe on 2 machines'
@@ -42,8 +42,8 @@ test('with proven copies, wait and risk find something exactly if status is not 
   )
 })
 
-test('status is not ok if risk finds a loss, unless that is about to end by itself', () => {
-  fc.assert(
+test('status is not ok if risk finds a loss, unless that is about to end by itself', async () => {
+  await fc.assert(
     fc.property(ofDisk, blocking, (disk, more) => {
       const facts = factsOf(disk, more)
       const risks = withListed([], findingsOf(facts), here)

@@ -1,7 +1,7 @@
 // Compares the safety model with a brute-force enumeration of all losses.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { silentLog } from '../../../../src/base/log.ts'
 import { Groups } from '../../../../src/content/pins/groups/group-access.ts'
 import { RecentCopies } from '../../../../src/content/pins/groups/recent-copies.ts'
@@ -39,12 +39,12 @@ function tolerated(parts, domainOf) {
   return Math.min(...fatal.map(({ length }) => length)) - 1
 }
 
-test('the verdict names exactly the losses that every part survives', () => {
+test('the verdict names exactly the losses that every part survives', async () => {
   const expected = (parts) => {
     const count = tolerated(parts, String)
     return { machines: count, disks: count, zones: tolerated(parts, zoneOf) }
   }
-  fc.assert(
+  await fc.assert(
     fc.property(groups, (states) => {
       const now = expected(states.map(holdersOf))
       const withAway = expected(states.map((state) => [...holdersOf(state), ...state.report.absent]))
@@ -56,8 +56,8 @@ test('the verdict names exactly the losses that every part survives', () => {
   )
 })
 
-test('risk and status agree on whether one machine may be lost', () => {
-  fc.assert(
+test('risk and status agree on whether one machine may be lost', async () => {
+  await fc.assert(
     fc.property(group, (state) => {
       const evidence = { holders: state.report.holders, isBehind: false, keepers: [], involved: machines }
       const survives = (target) =>
@@ -67,8 +67,8 @@ test('risk and status agree on whether one machine may be lost', () => {
   )
 })
 
-test('only copies that are proven, and whose machines answer, justify a deletion', () => {
-  fc.assert(
+test('only copies that are proven, and whose machines answer, justify a deletion', async () => {
+  await fc.assert(
     fc.property(group, fc.subarray(machines), fc.boolean(), (state, answering, isHolder) => {
       const left = holdersOf(state).filter((peer) => answering.includes(peer))
       assert.equal(isJustified(byHolders(state), new Set(answering)), left.length >= 3)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { roles } from '../../../../src/core/rights.ts'
 import { decodeInvite, encodeRoleInvite } from '../../../../src/network/p2p/secrets/invite.ts'
@@ -13,7 +13,7 @@ import { Cluster, eventually, meet, memberAt, offline, secretsAt } from '../../.
 
 const refusal = (message: RegExp) => ({ code: 'INVITE_REFUSED', message })
 
-test('a role invite admits only while it is open, never lowers a role, and raises one only to a role that the admin named', () => {
+test('a role invite admits only while it is open, never lowers a role, and raises one only to a role that the admin named', async () => {
   const roleInvites = fc.record({
     role: fc.constantFrom(...roles),
     expiresMs: fc.constantFrom(undefined, 9, 10, 11),
@@ -36,7 +36,7 @@ test('a role invite admits only while it is open, never lowers a role, and raise
       (roleInvite.usedBy && roleInvite.isAssigned) || (rank(standing) >= 0 && !isNamed) ? -1 : rank(roleInvite.role)
     assert.equal(rank(role), isOpen && standing !== 'forgotten' ? Math.max(offered, rank(standing)) : -1)
   })
-  fc.assert(property, { seed: 1, numRuns: 2_000 })
+  await fc.assert(property, { seed: 1, numRuns: 2_000 })
 })
 
 test('a role invite line survives pasting, and has the network key only for a relay', () => {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { foldedName } from '../../../../src/content/files/write/names.ts'
 import { Contents, placeArrival } from '../../../../src/peer/ground/folders/naming.ts'
 import { outermost } from '../../../../src/peer/operations/folders/batches.ts'
@@ -22,7 +22,7 @@ const name = fc.constantFrom(
 )
 const arrival = fc.record({ name, cid: fc.constantFrom('1', '2', '3', '4', '5'), anyName: fc.boolean() })
 
-test('no uploaded file hides another, and uploading the same files again skips them all', () => {
+test('no uploaded file hides another, and uploading the same files again skips them all', async () => {
   const property = fc.property(fc.array(arrival, { maxLength: 20 }), name, (arrivals, directory) => {
     const contents = new Contents(new Map([[directory, { type: 'folder', cid: '1' }]]))
     const folded = new Set([foldedName(directory)])
@@ -38,20 +38,20 @@ test('no uploaded file hides another, and uploading the same files again skips t
     for (const one of arrivals.toReversed()) assert.equal(placeArrival(contents, one).outcome, 'skipped')
     assert.equal(placeArrival(contents, { name: directory, cid: 'new', replace: true }).outcome, 'renamed')
   })
-  fc.assert(property, options)
+  await fc.assert(property, options)
 })
 
-test('a batch covers each path exactly once', () => {
+test('a batch covers each path exactly once', async () => {
   const path = fc.array(fc.constantFrom('a', 'ab', 'b'), { minLength: 1, maxLength: 3 }).map((names) => names.join('/'))
   const property = fc.property(fc.array(path), (paths) => {
     const kept = outermost(paths.map((path) => `./${path}/`))
     assert.ok(kept.every((path) => paths.includes(path)))
     for (const path of paths) assert.equal(kept.filter((one) => `${path}/`.startsWith(`${one}/`)).length, 1)
   })
-  fc.assert(property, options)
+  await fc.assert(property, options)
 })
 
-test('the order of a listing does not depend on the order in which it was read', () => {
+test('the order of a listing does not depend on the order in which it was read', async () => {
   const entry = fc.record({
     name: fc.constantFrom('a', 'A', 'á', 'photo 2', 'photo 02', 'photo 10'),
     type: fc.constantFrom('file', 'folder'),
@@ -69,5 +69,5 @@ test('the order of a listing does not depend on the order in which it was read',
       ranks.toSorted((a, b) => a - b),
     )
   })
-  fc.assert(property, options)
+  await fc.assert(property, options)
 })

@@ -4,7 +4,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { test } from 'node:test'
 import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { systemRandom } from '../../../../src/base/random.ts'
 import { generateIpnsKey, parseIpnsKey } from '../../../../src/core/ipns-key.ts'
 import { ipnsKeyPrefix } from '../../../../src/core/ipns-name.ts'
@@ -56,7 +56,7 @@ test('only the readers can open a key, and only under its own name', async () =>
   assert.equal(openKey({ ...stored, name: peerIdOf(other) }, peerIdOf(reader), ofReader), undefined)
 })
 
-test('concurrent writes merge alike in any order: the highest sequence and the last rename win', () => {
+test('concurrent writes merge alike in any order: the highest sequence and the last rename win', async () => {
   const state = fc
     .record({ sequence: fc.bigInt(0n, 3n), validUntilMs: fc.nat(3), renames: fc.nat(2), id: fc.nat(255) })
     .map(({ sequence, validUntilMs, renames, id }) => ({
@@ -66,7 +66,7 @@ test('concurrent writes merge alike in any order: the highest sequence and the l
       signed: { value: `${id}`, lifetimeMs: 1, ttlMs: 1, validUntilMs, awaitsTarget: true, record: Uint8Array.of(id) },
     }))
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(state, { minLength: 1, maxLength: 5 }), (states) => {
       const siblings = states.map((one) => siblingOf(one))
       const key = merged(siblings)
@@ -85,10 +85,10 @@ test('what an ordinary member writes or removes does not count', () => {
   assert.equal(merged([...forged, siblingOf({})], rights).label, 'www')
 })
 
-test('a new sequence number exceeds every known one, and is at least the Unix time', () => {
+test('a new sequence number exceeds every known one, and is at least the Unix time', async () => {
   const known = fc.array(fc.option(fc.bigInt(0n, 2n ** 63n), { nil: undefined }))
 
-  fc.assert(
+  await fc.assert(
     fc.property(known, fc.nat(), (sequences, seconds) => {
       const next = nextSequence(sequences, seconds * 1_000)
       assert.ok(next >= seconds && sequences.every((sequence) => sequence === undefined || next > sequence))

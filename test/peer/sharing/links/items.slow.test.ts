@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Root } from '../../../../src/folders/disk/fs/root.ts'
 import { LinkReachability } from '../../../../src/peer/sharing/links/reachability.ts'
 import { hourMs, householdOf, minuteMs } from '../../idle/household.ts'
@@ -590,7 +590,7 @@ const firstSeed = Number(process.env.POTLUCK_TEST_SEED ?? 1)
 for (const seed of [firstSeed, firstSeed + 1, firstSeed + 2])
   test(`after random renames, edits and new files, each link shows its own file (seed ${seed})`, async (t) => {
     const { house, files, user, link } = await started(t, { where: seed % 2 === 0 ? 'here' : 'there' })
-    const steps = fc.sample(fc.array(fc.nat(), { minLength: 4, maxLength: 4 }), { seed, numRuns: 60, unbiased: true })
+    const steps = await fc.sample(fc.noBias(fc.array(fc.nat(), { minLength: 4, maxLength: 4 })), { seed, numRuns: 60 })
     const directories = ['p', 'q', 'r']
     const paths = directories.flatMap((directory) => ['a', 'b', 'c'].map((name) => `${directory}/${name}`))
     const exists = (path) => files.nodeAt(`/f0/${path}`) !== undefined

@@ -1,7 +1,7 @@
 // The reachability of links: candidate URLs, evaluating probes, and that a probe request cannot fetch anything else.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seededRandom } from '../../../../src/base/random.ts'
 import type { PeerId } from '../../../../src/core/peer.ts'
 import { answers, answerTries, questions } from '../../../../src/peer/node/link-tries.ts'
@@ -31,7 +31,7 @@ test('links begin with an address that others can reach', () => {
   assert.deepEqual(urls({ own: ['127.0.0.1'] }), [['http://127.0.0.1:8101', 'machine']])
 })
 
-test('the verdict claims no more reachability than the probes show', () => {
+test('the verdict claims no more reachability than the probes show', async () => {
   const whom = ['machine', 'home', 'everybody'] as const
   const place = fc.record({
     url: fc.constantFrom('http://a', 'http://b', 'http://c', 'http://d'),
@@ -44,7 +44,7 @@ test('the verdict claims no more reachability than the probes show', () => {
     opened: fc.boolean(),
   })
   const tries = fc.array(fc.tuple(fc.nat(), tried), { maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uniqueArray(place, { minLength: 1, maxLength: 4, selector: ({ url }) => url }),
       tries,

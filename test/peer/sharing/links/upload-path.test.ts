@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { posix, win32 } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseUploadPath, uploadPathLimits, uploadTimeOf } from '../../../../src/peer/sharing/links/upload-path.ts'
 
 const seeded = { seed: 1, numRuns: 3000 }
@@ -11,7 +11,7 @@ const paths = fc.array(fc.oneof(awkward, fc.string({ unit: 'binary', maxLength: 
   maxLength: 8,
 })
 
-test('a path is refused, or stays visible, unchanged and within its directory and limits', () => {
+test('a path is refused, or stays visible, unchanged and within its directory and limits', async () => {
   let nestedCount = 0
   const property = fc.property(paths, (pieces) => {
     const path = pieces.join('')
@@ -31,15 +31,15 @@ test('a path is refused, or stays visible, unchanged and within its directory an
     assert.ok(names.length <= uploadPathLimits.depthMax && Buffer.byteLength(path) <= uploadPathLimits.bytesMax)
   })
 
-  fc.assert(property, seeded)
+  await fc.assert(property, seeded)
   assert.ok(nestedCount > 50)
 })
 
-test('a time is kept if it is plausible, and otherwise clamped', () => {
+test('a time is kept if it is plausible, and otherwise clamped', async () => {
   const property = fc.property(fc.oneof(fc.double(), fc.nat()), (sentMs) => {
     const timeMs = uploadTimeOf(sentMs, 2e12)
     assert.ok(Number.isInteger(timeMs) && timeMs >= 0 && timeMs <= 2e12)
     if (sentMs >= 0 && sentMs <= 2e12) assert.ok(Math.abs(timeMs - sentMs) <= 0.5)
   })
-  fc.assert(property, seeded)
+  await fc.assert(property, seeded)
 })

@@ -14,7 +14,7 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { countingLog } from '../../../../src/base/failures.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { isNeverShared } from '../../../../src/folders/ignore/left-out.ts'
@@ -112,7 +112,7 @@ test('after any edits of both sides, the changes have arrived and no content is 
         )
     }
   }
-  await fc.assert(fc.asyncProperty(fc.array(round, { minLength: 4, maxLength: 5 }), fc.boolean(), holds), {
+  await fc.assert(fc.property(fc.array(round, { minLength: 4, maxLength: 5 }), fc.boolean(), holds), {
     numRuns: 15,
   })
 })

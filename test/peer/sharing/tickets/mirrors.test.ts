@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { countingLog } from '../../../../src/base/failures.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { Home } from '../../../../src/peer/home/home.ts'
@@ -87,7 +87,7 @@ const kinds = {
 
 for (const [kind, update] of Object.entries(kinds))
   test(`an interrupted mirror with ${kind} ends with the target and the user's files`, async (context) => {
-    const rounds = fc.sample(anyRound, { seed: 112, numRuns: 30 })
+    const rounds = await fc.sample(anyRound, { seed: 112, numRuns: 30 })
     const editedPaths = new Set<string>()
     let top = join(home, kind)
     let since = await publish({ index: 'theirs' })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Block, codecs } from '../../../../src/core/block.ts'
 import { hasInvite, isForGuest } from '../../../../src/core/input/pasted-message.ts'
 import { decodeGuestTicket, encodeGuestTicket } from '../../../../src/network/p2p/door/ticket.ts'
@@ -44,9 +44,9 @@ function readsOrRefuses(read, code) {
   }
 }
 
-test('a ticket is read from a wrapped and quoted message', () => {
+test('a ticket is read from a wrapped and quoted message', async () => {
   const layouts = fc.tuple(fc.integer({ min: 20, max: 90 }), fc.constantFrom('\n', '\r\n> ', '=\r\n', '<br>', '\u200b'))
-  fc.assert(
+  await fc.assert(
     fc.property(layouts, ([width, between]) => {
       const message = `Hi! Run potluck get "${ticket.match(new RegExp(`.{1,${width}}`, 'g')).join(between)}".\nBye`
       assert.ok(isForGuest(message, {}))
@@ -64,7 +64,7 @@ test('every cut and every changed character is refused', () => {
   assert.throws(() => decodeGuestTicket(ticket.replace('1-', '2-')), /update potluck/)
 })
 
-test('any body with a valid checksum is read or refused', () => {
+test('any body with a valid checksum is read or refused', async () => {
   const nearlyRight = fc.tuple(fc.nat(4), fc.oneof(value, fc.array(fc.uint8Array())))
   const bodies = fc.oneof(
     encoded,
@@ -72,15 +72,15 @@ test('any body with a valid checksum is read or refused', () => {
   )
   const read = (body) => decodeGuestTicket(`potluckticket1-${withChecksum(body, 'potluckticket')}`)
 
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, (body) => readsOrRefuses(() => read(body), 'TICKET_INVALID')),
     { numRuns: 3_000 },
   )
 })
 
-test('any message of the protocol is read or refused', () => {
+test('any message of the protocol is read or refused', async () => {
   for (const kind of [guestRequests, guestAnswers, pathLists, attributeLists, fileHeaders, receipts])
-    fc.assert(
+    await fc.assert(
       fc.property(encoded, (bytes) => readsOrRefuses(() => kind.decode(bytes), 'LINK_UNAVAILABLE')),
       { numRuns: 1_000 },
     )
@@ -102,9 +102,9 @@ test('tickets and invites explain each other, and a name is neither', () => {
   assert.equal(isForGuest(`notes/${ticket}.txt`, {}), false)
 })
 
-test('a sender chooses neither a path nor a hidden name, nor dangerous permissions', () => {
+test('a sender chooses neither a path nor a hidden name, nor dangerous permissions', async () => {
   const names = fc.string({ unit: fc.constantFrom('.', '/', '\\', '\0', '\x1b', '-', 'a') })
-  fc.assert(fc.property(names, (name) => assert.match(localNameOf({ name, root }), /^\w[\w.-]*$/)))
+  await fc.assert(fc.property(names, (name) => assert.match(localNameOf({ name, root }), /^\w[\w.-]*$/)))
 
   assert.equal(harmless({ mode: 0o6777 }, { isFolder: false }).mode, 0o775)
   assert.equal(harmless({ mode: 0 }, { isFolder: true }).mode, 0o700)

@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { messageFor } from '../../../../src/api/reword.ts'
 import { frameOf } from '../../../../src/base/frames.ts'
@@ -274,7 +274,7 @@ test('twenty guests that stop reading block neither another guest nor a join, an
 
 test('garbage at the door gets no answer, and the next guest is served', async () => {
   await using sent = await sending(owner.peer, project('third'))
-  for (const bytes of fc.sample(fc.uint8Array({ minLength: 1 }), 20)) {
+  for (const bytes of await fc.sample(fc.uint8Array({ minLength: 1 }), 20)) {
     const { channel } = await knockAt(dialing, decodeGuestTicket(sent.ticket), {})
     await channel.write([frameOf([bytes])])
     await assert.rejects(channel.read())
