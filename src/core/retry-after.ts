@@ -3,11 +3,6 @@
 /** A shorter pause would allow a loop of requests, and a longer one is more likely a mistake than meant. */
 const pauseBounds = { leastMs: 1_000, mostMs: 3_600_000 }
 
-/** Whether a status means "try again later". */
-export function isBusyStatus(status: number): boolean {
-  return status === 429 || status === 503
-}
-
 /** The pause that a Retry-After header asks for, in seconds or as a date. Undefined if it is missing or unreadable. */
 export function retryAfterMs(header: string | null | undefined, nowMs: number): number | undefined {
   const text = header?.trim() ?? ''

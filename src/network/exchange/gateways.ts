@@ -8,7 +8,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import type { HttpsGet } from '../../core/ports.ts'
-import { isBusyStatus, retryAfterMs } from '../../core/retry-after.ts'
+import { retryAfterMs } from '../../core/retry-after.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { ExchangeError } from './errors.ts'
@@ -31,9 +31,18 @@ interface Receiving extends Pausing {
   onBytes?: ((bytes: number) => void) | undefined
 }
 
+interface Answer {
+  status: number
+  bytes: Uint8Array
+  /** A server error with a pause, after which the same request may succeed. */
+  isTemporary: boolean
+}
+
 const accept = 'application/vnd.ipld.raw'
 /** The empty block, with which the specification lets clients test a gateway. */
 const probeCid = 'bafkqaaa'
+/** Statuses that mean "try again later", even without Retry-After. */
+const busyStatuses = new Set([429, 503])
 /** Statuses that concern one block. A gateway that searches for a block in vain answers with 504. */
 const lackingStatuses = new Set([403, 404, 410, 451, 504])
 /** Some gateways report a missing block with status 500, and a text that starts in one of these ways. */
@@ -72,9 +81,9 @@ export class Gateways {
   async block(url: string, cid: string, options: Receiving): Promise<Uint8Array | undefined> {
     for (let attempt = 1; ; attempt++) {
       try {
-        const { status, bytes } = await this.#request(url, cid, options)
+        const { status, bytes, isTemporary } = await this.#request(url, cid, options)
         if (status === 200) return bytes
-        if (saysLacking(status, bytes)) return undefined
+        if (!isTemporary && saysLacking(status, bytes)) return undefined
         throw new Error(`it answers with HTTP status ${status}`)
       } catch (error) {
         if (options.signal.aborted || attempt === exchangeLimits.gatewayAttempts) throw requestFailed(url, error)
@@ -82,7 +91,7 @@ export class Gateways {
     }
   }
 
-  async #request(url: string, cid: string, options: Receiving): Promise<{ status: number; bytes: Uint8Array }> {
+  async #request(url: string, cid: string, options: Receiving): Promise<Answer> {
     const { https, clock } = this.#deps
     const { signal } = options
 
@@ -92,19 +101,17 @@ export class Gateways {
     if (pauseMs > 0) await sleep(clock, pauseMs, signal)
 
     const { status, retryAfter, body } = await https(`${url}/ipfs/${cid}?format=raw`, { accept, signal })
-    if (isBusyStatus(status)) this.#noteBusy(url, retryAfter, options)
+    const askedMs = status === 200 ? undefined : retryAfterMs(retryAfter, clock.nowMs())
+    if (askedMs !== undefined || busyStatuses.has(status))
+      this.#pause(url, askedMs ?? exchangeLimits.gatewayPauseMs, options)
 
     // The body of an error does not count as progress.
     const bytes = await this.#read(body, status === 200 ? options : { signal })
-    return { status, bytes }
+    return { status, bytes, isTemporary: status >= 500 && askedMs !== undefined }
   }
 
-  /** Pauses requests to a gateway for as long as its Retry-After header asks, within bounds. */
-  #noteBusy(url: string, retryAfter: string | undefined, { onPause }: Pausing): void {
-    const { clock } = this.#deps
-    const pauseMs = retryAfterMs(retryAfter, clock.nowMs()) ?? exchangeLimits.gatewayPauseMs
-
-    this.#busyUntilMs.set(url, clock.monotonicMs() + pauseMs)
+  #pause(url: string, pauseMs: number, { onPause }: Pausing): void {
+    this.#busyUntilMs.set(url, this.#deps.clock.monotonicMs() + pauseMs)
     onPause?.(pauseMs)
   }
 

@@ -10,7 +10,7 @@ import { BaseError } from '../../base/errors.ts'
 import type { HttpAnswer, HttpGet } from '../../base/outgoing.ts'
 import { advise, type Sentence } from '../../base/suggestions.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import { isBusyStatus, retryAfterMs } from '../../core/retry-after.ts'
+import { retryAfterMs } from '../../core/retry-after.ts'
 import { RoutingError } from './errors.ts'
 import { HubBusy, hubFailure } from './hub-failures.ts'
 import { garbage, type IsAddress, peersOf, recordLines, recordsOf } from './hub-records.ts'
@@ -101,17 +101,22 @@ async function textOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {
   return Buffer.concat(await Array.fromAsync(pieces)).toString()
 }
 
-function refusal({ status, headers }: HttpAnswer, nowMs: number): RoutingError {
+function refusal(answer: HttpAnswer, nowMs: number): RoutingError {
+  const { status, headers } = answer
+  const pauseMs = retryAfterMs(headers.get('retry-after'), nowMs)
+  if (status === 429)
+    return new HubBusy('is limiting the rate of requests; try again later', pauseMs ?? routingTimes.hubRestMs)
+
+  // Without Retry-After, a 503 usually comes from a proxy whose server is down.
+  if (pauseMs === undefined) return failureOf(answer)
+  return new HubBusy(status >= 500 ? 'is busy; try again later' : failureOf(answer).message, pauseMs)
+}
+
+function failureOf({ status, headers }: HttpAnswer): RoutingError {
   if (status === 401 || status === 403)
     return hubFailed(
       advise`refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and ${inviteAdvice.neededByHub}`,
     )
-
-  // Without Retry-After, a 503 usually comes from a proxy whose server is down.
-  const pauseMs = isBusyStatus(status) ? retryAfterMs(headers.get('retry-after'), nowMs) : undefined
-  if (status === 429)
-    return new HubBusy('is limiting the rate of requests; try again later', pauseMs ?? routingTimes.hubRestMs)
-  if (pauseMs !== undefined) return new HubBusy('is busy; try again later', pauseMs)
 
   if (status >= 300 && status < 400) {
     const location = headers.get('location')?.slice(0, 120)

@@ -168,7 +168,12 @@ test('a fetch outlasts the pause that a gateway asks for, and sends it no reques
   const inSeconds = () => '120'
   const asDate = (untilMs) => new Date(untilMs).toUTCString()
 
-  for (const format of [inSeconds, asDate]) {
+  for (const [status, format] of [
+    [429, inSeconds],
+    [429, asDate],
+    [502, inSeconds],
+    [504, inSeconds],
+  ]) {
     const firstMs = new Map()
     let earlyCount = 0
     const tookMs = await overHttps((url, clock) => {
@@ -178,7 +183,7 @@ test('a fetch outlasts the pause that a gateway asks for, and sends it no reques
 
       const sinceMs = clock.nowMs() - firstMs.get(host)
       if (sinceMs > 0 && sinceMs < 119_000) earlyCount++
-      return sinceMs === 0 && { status: 429, retryAfter: format(clock.nowMs() + 120_000) }
+      return sinceMs === 0 && { status, retryAfter: format(clock.nowMs() + 120_000) }
     })
     assert.equal(earlyCount, 0)
     assert.ok(tookMs >= 119_000 && tookMs < 130_000, `${tookMs}`)

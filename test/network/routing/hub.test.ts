@@ -357,8 +357,10 @@ test('a public router may search for 30 seconds', async () => {
 
 test('a busy router is asked again when it says, and the search reports the pause', async () => {
   const clock = new VirtualClock()
-  const brief = router(clock, [{ status: 503, retryAfter: '2' }])
-  assert.deepEqual([await brief.search(), brief.askedSeconds], [1, [0, 2]])
+  for (const status of [403, 502, 503, 504]) {
+    const brief = router(clock, [{ status, retryAfter: '2' }])
+    assert.deepEqual([await brief.search(), brief.askedSeconds], [1, [0, 2]])
+  }
 
   const long = router(clock, [{ status: 429, retryAfter: '120' }])
   assert.equal(await long.search(), 0)
