@@ -32,6 +32,29 @@ export interface Reporting {
 }
 
 /**
+ * Runs work that fetches, and ends its progress at the total if it succeeds. The total is what the content's root
+ * declares, which includes blocks that are repeated or already stored; some roots declare none.
+ */
+export async function endingAtTotal<T>(
+  report: Reporting['onProgress'],
+  work: (onProgress: Reporting['onProgress']) => Promise<T>,
+): Promise<T> {
+  if (!report) return await work(undefined)
+
+  let last: Progress | undefined
+  const result = await work((progress) => {
+    last = progress
+    report(progress)
+  })
+
+  if (last?.phase === 'fetching' && last.done !== last.total) {
+    const total = Math.max(last.total ?? 0, last.done)
+    report({ ...last, done: total, total })
+  }
+  return result
+}
+
+/**
  * Merges the reports of concurrent fetching and writing into one growing figure, so that the bar does not alternate.
  */
 export function fetchingAndWriting(report: Reporting['onProgress']): Reporting['onProgress'] {

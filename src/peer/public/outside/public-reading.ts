@@ -9,6 +9,7 @@ import { lazy } from '../../../base/lazy.ts'
 import { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { isPrivateBlock } from '../../../core/block.ts'
+import { endingAtTotal } from '../../../core/progress.ts'
 import { ExchangeError } from '../../../network/exchange/errors.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import type { PeerState } from '../../ground/peer-state.ts'
@@ -32,7 +33,17 @@ export type Work<T> = (content: Content, resolved: Resolved & { isOutside?: true
 type Options = ReadOptions & { public?: boolean | undefined }
 
 /** Like `Reading.run`, but with the option `public` a member reads from the open network. */
-export async function readAsAsked<T>(
+export function readAsAsked<T>(
+  deps: PublicReadingDeps,
+  ref: string,
+  reason: string,
+  options: Options,
+  work: Work<T>,
+): Promise<T> {
+  return endingAtTotal(options.onProgress, (onProgress) => read(deps, ref, reason, { ...options, onProgress }, work))
+}
+
+async function read<T>(
   deps: PublicReadingDeps,
   ref: string,
   reason: string,
