@@ -140,6 +140,7 @@ const importedRoot = object({
   cid: text('root CID'),
   blocks: count(),
   bytes: count(),
+  incomplete: optional(flag("with 'more': it still lacks blocks, and was not pinned")),
   ...copiesReport,
 })
 export type Imported = TypeOf<typeof importedRoot>
@@ -251,7 +252,11 @@ export const contentOperations = {
     allows: 'write',
     positional: positional<[car: Bytes]>({ car: bytes('the CAR data') }),
     body: 'car',
-    options: { ...pinning, pin: optional(flag('pin the roots; default: true')) },
+    options: {
+      ...pinning,
+      pin: optional(flag('pin the roots; default: true')),
+      more: optional(flag('further files follow: a root that lacks blocks is reported as incomplete, and not fetched')),
+    },
     result: list(importedRoot),
   }),
 }

@@ -2,9 +2,11 @@
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Readable } from 'node:stream'
+import { CID } from 'multiformats/cid'
+import type { Imported } from '../../api/content.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemRandom } from '../../base/random.ts'
-import { carRoots } from '../../content/files/read/car.ts'
+import { carOf, carRoots } from '../../content/files/read/car.ts'
 import { writeWhole } from '../../content/files/write/temporary.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize } from '../../core/units.ts'
@@ -41,6 +43,7 @@ export const registerCar: Register = (parent) => {
     flags: [...pinFlags, ['--no-pin', 'do not pin the roots, so gc may delete them'], ...kuboFlags],
     examples: [
       'potluck import photos.car',
+      'potluck import part-*.car     one DAG in several files',
       'curl https://example.org/x.car | potluck import -',
       'potluck import --from-kubo http://127.0.0.1:5001 --repo ~/.ipfs',
     ],
@@ -70,24 +73,42 @@ function kuboUrlIn(files: readonly string[], flags: Record<string, unknown>): st
 }
 
 const importCars = onAnyPeer('import', async ({ peer, output, signal }, files, flags) => {
-  const pinOptions = pinOptionsOf(flags, output, files.length)
+  const options = { ...pinOptionsOf(flags, output, files.length), pin: flags.pin !== false, signal }
+  /** The roots whose other blocks may be in a later file, with the sums of the files that have named them. */
+  const incomplete = new Map<string, Imported>()
 
-  for (const file of files) {
+  const note = async (latest: Imported): Promise<void> => {
+    const { blocks = 0, bytes = 0 } = incomplete.get(latest.cid) ?? {}
+    const imported = { ...latest, blocks: blocks + latest.blocks, bytes: bytes + latest.bytes }
+    if (imported.incomplete) return void incomplete.set(imported.cid, imported)
+
+    incomplete.delete(imported.cid)
+    await output.result(imported, `${imported.cid}  ${imported.blocks} blocks, ${formatSize(imported.bytes)}`)
+    if (imported.note) output.say(imported.note)
+  }
+
+  for (const [index, file] of files.entries()) {
     const source = await sourceAt(file)
     // The size is unknown for stdin, and for a pipe or device, which reports 0.
     const total = file === '-' ? undefined : (await stat(file)).size || undefined
     const roots = await peer.importCar(source, {
-      ...pinOptions,
-      pin: flags.pin !== false,
-      signal,
+      ...options,
+      ...(index < files.length - 1 && { more: true }),
       onProgress: (progress) => output.progress(progress.phase === 'reading' ? { ...progress, total } : progress),
     })
-    if (roots.length === 0) output.say(`${file} names no root, so nothing is pinned, and gc may delete its blocks`)
 
-    for (const imported of roots) {
-      await output.result(imported, `${imported.cid}  ${imported.blocks} blocks, ${formatSize(imported.bytes)}`)
-      if (imported.note) output.say(imported.note)
-    }
+    if (roots.length === 0 && files.length === 1)
+      output.say(`${file} names no root, so nothing is pinned, and gc may delete its blocks`)
+    else if (roots.length === 0)
+      output.say(`${file} names no root, so gc may delete those of its blocks that no pin has`)
+
+    for (const imported of roots) await note(imported)
+  }
+
+  // A CAR without blocks pins a root that the last file has not named.
+  for (const cid of [...incomplete.keys()]) {
+    const [imported] = await peer.importCar(carOf([CID.parse(cid)], []), { ...options, onProgress: output.progress })
+    await note(imported!)
   }
 })
 

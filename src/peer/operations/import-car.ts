@@ -1,11 +1,17 @@
 // `import`: stores the blocks of a CAR, pins its roots, and waits for the copies that were asked for. The options apply
-// to each root, and `maxSize` also to the CAR's blocks together.
+// to each root, and `maxSize` also to the CAR's blocks together. A DAG may be split over several CARs: all but the last
+// are imported with `more`, and their blocks wait in the grace period of unpinned writes.
 
 import type { CID } from 'multiformats/cid'
 import type { Imported, ImportOptions } from '../../api/content.ts'
 import type { PinInfo } from '../../api/pins.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { advise } from '../../base/suggestions.ts'
 import { importCar } from '../../content/files/read/car.ts'
-import type { BlockWriter } from '../../core/ports.ts'
+import type { BlockWriter, Lease } from '../../core/ports.ts'
+import { endingAtTotal } from '../../core/progress.ts'
+import { counted } from '../../core/units.ts'
+import { ExchangeError } from '../../network/exchange/errors.ts'
 import { unpinnedNote, withNote } from '../ground/pins/pin-notes.ts'
 import { requireNoPinOptions, requireValidPinRequest } from '../ground/pins/pin-request.ts'
 import { copiesAdded } from '../ground/pins/pin-results.ts'
@@ -26,6 +32,7 @@ interface StoredRoot {
   root: CID
   imported: Imported
   pinned?: PinInfo
+  fetchedBlocks?: number
 }
 
 export async function importContent(
@@ -40,6 +47,7 @@ export async function importContent(
   }
 
   if (options.replaces === undefined) return await importPinned(deps, car, options)
+  if (options.more) throw new NodeError('REQUEST_INVALID', 'only the last CAR of a DAG can replace a pin')
 
   // `storeRoots` makes sure that there is exactly one root.
   const importOne = async (pinOptions: ImportOptions) => (await importPinned(deps, car, pinOptions))[0]!
@@ -55,9 +63,9 @@ async function importPinned(
   requireValidPinRequest(pinning, options)
 
   const results: Imported[] = []
-  for (const { root, imported, pinned } of await storeRoots(deps, car, options)) {
-    const settled = await waitForCopies(pinning, root, options, { ...options, pinned })
-    results.push({ ...imported, ...copiesAdded(settled ?? pinned) })
+  for (const { root, imported, pinned, fetchedBlocks } of await storeRoots(deps, car, options)) {
+    const settled = pinned && (await waitForCopies(pinning, root, options, { ...options, pinned }))
+    results.push(withNote({ ...imported, ...copiesAdded(settled ?? pinned) }, fetchedNote(fetchedBlocks)))
   }
 
   if (options.offload) online?.collectSoon()
@@ -73,7 +81,8 @@ async function storeRoots(
   const options = withFetchLimit(given)
   const { signal, onProgress } = options
   // A CAR may have blocks that its roots do not reach, such as one part of a DAG that is split over several files.
-  using lease = deps.store.lease('import', { isHeldNext: options.pin !== false, isUnpinned: !options.offload })
+  const isUnpinned = options.more || !options.offload
+  using lease = deps.store.lease('import', { isHeldNext: options.pin !== false, isUnpinned })
   await using writer = deps.store.writer(lease)
 
   const { roots, blocks, sizeBytes } = await importCar({ writer: limited(writer, options) }, car, {
@@ -88,13 +97,47 @@ async function storeRoots(
   if (options.pin === false) return stored
 
   for (const entry of stored) {
-    // Fetch any missing blocks: a CAR may hold only part of a DAG, but a pin needs all of it.
-    await using content = contentOf(deps, { root: entry.root, lease, signal, onProgress })
-    await content.fetchDag(entry.root, { signal })
+    const fetchedBlocks = await complete(deps, { root: entry.root, lease }, options)
+    if (fetchedBlocks === undefined) {
+      entry.imported.incomplete = true
+      continue
+    }
 
+    entry.fetchedBlocks = fetchedBlocks
     entry.pinned = await pinContent(deps.pinning, entry.root, options, { signal })
   }
   return stored
+}
+
+/**
+ * Leases a root's whole DAG, and returns how many blocks had to be fetched for that. With `more`, it fetches nothing,
+ * and returns undefined if a block is missing.
+ */
+function complete(
+  deps: ImportDeps,
+  { root, lease }: { root: CID; lease: Lease },
+  { more, signal, onProgress }: ImportOptions,
+): Promise<number | undefined> {
+  return endingAtTotal(onProgress, async (onProgress) => {
+    await using content = contentOf({ ...deps, offline: more }, { root, lease, signal, onProgress })
+
+    try {
+      await content.fetchDag(root, { signal })
+      return content.report().blocks
+    } catch (error) {
+      const code = codeOf(error)
+      if (more && code === 'NOT_FOUND') return undefined
+      if (code !== 'NO_PROVIDERS' && code !== 'NO_PEER') throw error
+
+      const why = advise`${root} is not pinned, because some of its blocks are missing from what was imported; import the other CAR files with it. ${sentenceOf(error)}`
+      if (code === 'NO_PEER') throw new NodeError(code, why, { cause: error })
+      throw new ExchangeError(code, why, { retryable: true, cause: error })
+    }
+  })
+}
+
+function fetchedNote(blocks = 0): string | undefined {
+  return blocks > 0 ? `fetched ${counted(blocks, 'block')} that the imported files lacked` : undefined
 }
 
 /** A writer that throws DAG_TOO_LARGE instead of storing more than `maxSize`. */

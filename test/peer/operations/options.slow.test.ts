@@ -11,12 +11,12 @@ import { CID } from 'multiformats/cid'
 import { pinning } from '../../../src/api/content.ts'
 import { libraryOperations } from '../../../src/api/library.ts'
 import { listOperations } from '../../../src/api/operation.ts'
-import { exportCar } from '../../../src/content/files/read/car.ts'
+import { carOf, exportCar } from '../../../src/content/files/read/car.ts'
 import { generateIpnsKey } from '../../../src/core/ipns-key.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
 import { listKeys } from '../../../src/peer/node/ipns/key-listing.ts'
-import { chunks, idOf, invited, temporary } from '../../interfaces/library/peers.ts'
+import { chunks, idOf, invited, storeOf, temporary } from '../../interfaces/library/peers.ts'
 import { until } from '../../twins/until.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
@@ -458,6 +458,16 @@ const rows = {
   async 'ipns.list removed'({ peer }) {
     const { key } = await peer.ipns.remove((await peer.ipns.create(randomUUID())).key)
     assert.ok((await all(peer.ipns.list({ removed: true }))).some((removed) => removed.key === key))
+  },
+  async 'importCar more'({ peer }) {
+    const { cid } = await other.add(tree(), { pin: false })
+    const partOf = async (...cids) =>
+      carOf([CID.parse(cid)], await Promise.all(cids.map((part) => storeOf(other).get(CID.parse(part)))))
+
+    const [first] = await peer.importCar(await partOf(cid), { more: true })
+    assert.deepEqual([first.incomplete, await pinOf(peer, cid)], [true, undefined])
+    const [second] = await peer.importCar(await partOf((await other.stat(`${cid}/file`)).cid), { more: true })
+    assert.deepEqual([second.incomplete, (await pinOf(peer, cid)).cid], [undefined, cid])
   },
   'ipns.list partial': whenCutOff((peer, options) => all(peer.ipns.list(options)), { partial: true }, acceptsFewer),
 }

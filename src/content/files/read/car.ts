@@ -35,7 +35,7 @@ export function exportCar(reader: BlockReader, roots: CID[], options: Abortable 
 }
 
 /** These blocks as CAR version 1. */
-export async function* carOf(roots: CID[], blocks: AsyncIterable<Block>): AsyncGenerator<Uint8Array> {
+export async function* carOf(roots: CID[], blocks: AsyncIterable<Block> | Iterable<Block>): AsyncGenerator<Uint8Array> {
   const header = encodeCbor({ version: 1, roots })
   if (header.byteLength > fileIoLimits.carHeaderBytesMax)
     throw new FilesError('DAG_TOO_LARGE', `${roots.length} roots do not fit into the header of one CAR`)
