@@ -28,6 +28,11 @@ export interface IpnsRecord {
   bytes: Uint8Array
 }
 
+export interface SignedName {
+  name: PeerId
+  record: IpnsRecord
+}
+
 /** The fields that a publisher signs. */
 export interface IpnsClaim {
   value: string

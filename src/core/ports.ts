@@ -386,8 +386,15 @@ export interface Dht {
   findProviders(cid: CID, options?: Searching): AsyncIterable<PeerInfo>
   /** The addresses of a peer, as each of the servers near it knows them. */
   findAddresses?(peer: PeerId, options?: Abortable): AsyncIterable<PeerInfo>
-  /** Stores a value locally and on the servers nearest to its key. Returns the number of servers, which may be 0. */
-  putValue(key: Uint8Array, value: Uint8Array, options?: Abortable): Promise<number>
+  /**
+   * Stores a value locally and on the servers nearest to its key. Returns the number of servers, which may be 0. With
+   * `sparesNewer`, each server is asked first, and gets an IPNS record only if it answers that it has no newer one.
+   */
+  putValue(
+    key: Uint8Array,
+    value: Uint8Array,
+    options?: Abortable & { sparesNewer?: boolean | undefined },
+  ): Promise<number>
   /** The values that the nearest servers and this peer store under the key, unverified and unordered. */
   getValues(key: Uint8Array, options?: Abortable): Promise<Uint8Array[]>
 }

@@ -1,13 +1,16 @@
 // Publishes this peer's IPNS name and resolves other names through the DHT. A value is stored durably before it is
 // sent. The IPNS record's sequence number does not decrease, even on a new disk with the same key, as long as the DHT
 // has the record. The record is signed again for each put (name-announcer.ts). After the peer stops, the last record is
-// valid for its lifetime. Names with keys of their own are published by src/peer/public/ipns.
+// valid for its lifetime. Names with keys of their own are published by src/peer/public/ipns, and other people's
+// names are kept alive by kept-names.ts.
 
 import { encode } from '@ipld/dag-cbor'
+import type { CID } from 'multiformats/cid'
 import type { IpnsInfo } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
@@ -19,15 +22,18 @@ import {
   type IpnsRecord,
   makeIpnsRecord,
   requireUnexpired,
+  type SignedName,
   validUntil,
   verifyIpnsRecord,
 } from '../../core/ipns-record.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht, Signer, Table } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { RoutingError } from './errors.ts'
 import { decodePublication, nextPublication, type OwnPublication, reconciled } from './ipns-publication.ts'
+import { KeptNames } from './kept-names.ts'
 import { positionOfPeer } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 import { NameAnnouncer } from './name-announcer.ts'
@@ -35,8 +41,10 @@ import { lacksHolders, tagOf } from './sweep.ts'
 
 export interface IpnsDeps {
   dht: Pick<Dht, 'size' | 'closest' | 'putValue' | 'getValues'>
-  /** Stores the value that this peer publishes. */
+  /** Stores the value that this peer publishes, and the records that it keeps. */
   table: Table
+  /** Given only to an open peer, which keeps the names by which it has pinned content. */
+  isPinned?: ((root: CID) => boolean) | undefined
   /** False if the value from an earlier run must not be published. It stays stored. */
   mayRenew?: ((value: string) => boolean) | undefined
   signer: Signer
@@ -64,6 +72,7 @@ export class Ipns {
   /** Looks a name up among the keys of this peer or its cluster, whose records a private DHT does not have. */
   ownRecordOf: (name: PeerId, options: Abortable) => Promise<IpnsRecord | undefined> = async () => undefined
   readonly #deps: IpnsDeps
+  readonly #kept: KeptNames | undefined
   readonly #newestRecords = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
   /** Records with a valid signature, by `recordKey`. Most servers return the same record, in lookup after lookup. */
   readonly #authenticRecords = new Lru<string, IpnsRecord>(routingLimits.ipnsVerifiedRemembered)
@@ -86,6 +95,7 @@ export class Ipns {
     const own = row && decodePublication(row)
     if (own && deps.mayRenew?.(own.value) !== false) this.#own = own
     this.#makeDue()
+    this.#kept = deps.isPinned && this.#openKeptNames(deps.isPinned)
   }
 
   /** The value of this peer's own name. */
@@ -119,6 +129,19 @@ export class Ipns {
   }
 
   /**
+   * On an open peer, keeps the names that have led to `root` alive while it is pinned. This peer's own names are left
+   * out, so that they end when their owner ends them.
+   */
+  async keep(names: readonly SignedName[], root: CID, options: Abortable): Promise<void> {
+    if (!this.#kept) return
+
+    for (const { name, record } of names) {
+      const isOwn = name === this.#deps.signer.self || (await this.ownRecordOf(name, options)) !== undefined
+      if (!isOwn) await this.#kept.keep(name, record, root)
+    }
+  }
+
+  /**
    * Puts a signed record in the DHT for a publisher that cannot reach it. If a newer record is known, that one is put
    * instead. Throws IPNS_INVALID, IPNS_EXPIRED.
    */
@@ -132,15 +155,16 @@ export class Ipns {
     const newest = dhtRecord && compareIpnsRecords(dhtRecord, givenRecord) < 0 ? dhtRecord : givenRecord
 
     this.#newestRecords.set(name, newest)
-    await this.#deps.dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
+    await this.#deps.dht.putValue(ipnsKeyOf(name), newest.bytes, { signal, sparesNewer: true })
   }
 
   /**
-   * Keeps this peer's record on the DHT servers that are nearest to its name, as servers come and go.
-   * Returns the nearest servers, or none if this peer publishes nothing.
+   * Keeps this peer's record and the kept ones on the DHT servers that are nearest to their names, as servers come and
+   * go. Returns the servers nearest to this peer's name, or none if this peer publishes nothing.
    */
   async follow(signal: AbortSignal): Promise<PeerId[]> {
     const { dht, signer } = this.#deps
+    this.#kept?.noteServersChanged()
     if (!this.#own) return []
 
     const closest = await dht.closest(ipnsKeyOf(signer.self), { signal })
@@ -154,6 +178,17 @@ export class Ipns {
       this.#holderTags = servers.map(tagOf)
     }
     return peers
+  }
+
+  #openKeptNames(isPinned: (root: CID) => boolean): KeptNames {
+    const lookUp = (name: PeerId, options: Abortable): Promise<IpnsRecord | undefined> =>
+      this.#findNewest(name, options).catch((error: unknown) => {
+        if (codeOf(error) !== 'IPNS_EXPIRED') throw error
+        return undefined
+      })
+
+    const table = prefixed(this.#deps.table, 'kept/')
+    return new KeptNames({ table, announcer: this.announcer, isPinned, lookUp, verify: this.#ifValid.bind(this) })
   }
 
   async #storeNext(wanted: Parameters<typeof nextPublication>[0], { signal }: Abortable): Promise<IpnsRecord> {
@@ -190,11 +225,8 @@ export class Ipns {
     if (unsent) return unsent
 
     const { dht, signer } = this.#deps
-    // An invalid or expired record has no say in what is published.
-    const verify = (bytes: Uint8Array): Promise<IpnsRecord | undefined> =>
-      this.#verify(bytes, signer.self).catch(() => undefined)
     const values = await dht.getValues(ipnsKeyOf(signer.self), options)
-    const verified = await Promise.all(values.map(verify))
+    const verified = await Promise.all(values.map((bytes) => this.#ifValid(bytes, signer.self)))
 
     let own = this.#own!
     for (const dhtRecord of verified) if (dhtRecord) own = reconciled(own, dhtRecord)
@@ -246,9 +278,14 @@ export class Ipns {
     return record
   }
 
+  /** An invalid or expired record has no say in what is published. */
+  #ifValid(bytes: Uint8Array, name: PeerId): Promise<IpnsRecord | undefined> {
+    return this.#verify(bytes, name).catch(() => undefined)
+  }
+
   /**
-   * The newest valid record among those in the DHT, the newest one seen earlier, and our own. Undefined if there is
-   * none. Throws IPNS_EXPIRED if there are only expired ones.
+   * The newest valid record among those in the DHT, the newest one seen earlier, the kept one, and our own. Undefined
+   * if there is none. Throws IPNS_EXPIRED if there are only expired ones.
    */
   async #findNewest(peer: PeerId, options: Abortable): Promise<IpnsRecord | undefined> {
     const { dht, signer, log } = this.#deps
@@ -259,6 +296,8 @@ export class Ipns {
       }),
     ])
     if (ofOwnKey) values.push(ofOwnKey.bytes)
+    const kept = this.#kept?.recordOf(peer)
+    if (kept) values.push(kept)
     const cachedBefore = this.#newestRecords.get(peer)
     if (cachedBefore) values.push(cachedBefore.bytes)
     if (this.#own && peer === signer.self) {
@@ -282,8 +321,11 @@ export class Ipns {
     if (cachedNow && cachedNow !== cachedBefore) validRecords.push(cachedNow)
 
     const [newest] = validRecords.sort(compareIpnsRecords)
-    if (newest) this.#newestRecords.set(peer, newest)
-    else if (expiryError) throw expiryError
+    if (!newest && expiryError) throw expiryError
+    if (!newest) return undefined
+
+    this.#newestRecords.set(peer, newest)
+    await this.#kept?.noteNewest(peer, newest).catch(logged(log, 'store the newest record of a kept name'))
     return newest
   }
 }

@@ -1,7 +1,7 @@
-// Keeps the signed records of IPNS names in one DHT: this peer's own name in the DHT of its network (ipns.ts), and the
-// names of IPNS keys in that of the open network (src/peer/public/ipns). DHT servers drop a value after 48 hours, and
-// some let an older record replace a newer one, so each record is sent much more often. It needs no secret key, and
-// sends only what it was given.
+// Keeps the signed records of IPNS names in one DHT: this peer's own name and those that it keeps for others in the DHT
+// of its network (ipns.ts), and the names of IPNS keys in that of the open network (src/peer/public/ipns). DHT servers
+// drop a value after 48 hours, and some let an older record replace a newer one, so each record is sent much more
+// often. That includes this peer, which may be the only server. It needs no secret key, and sends only what it is given.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -17,13 +17,16 @@ import { routingLimits, routingTimes } from './limits.ts'
 
 export type NameDht = Pick<Dht, 'size' | 'putValue' | 'getValues' | 'watch'>
 
-/** Signs a name's record again for each put. */
+/** Supplies a name's record for each put. */
 export interface Renewal {
   /** The time between two puts. */
   everyMs: number
-  renew(options: Abortable): Promise<IpnsRecord>
+  /** Set for another person's name; see `Dht.putValue`. */
+  sparesNewer?: boolean
+  /** Undefined if there is nothing to send this time. */
+  renew(options: Abortable): Promise<IpnsRecord | undefined>
   /** Called when a DHT server has accepted the record. */
-  onAccepted(record: IpnsRecord): Promise<void>
+  onAccepted?(record: IpnsRecord): Promise<void>
 }
 
 /** A name has either a fixed record or a renewal. */
@@ -35,7 +38,7 @@ interface Source {
 interface Shown {
   source: Source
   /** When the source was last sent, and is sent next, on the wall clock. Undefined if it is due at once. */
-  schedule: { sentAtMs: number; dueMs: number } | undefined
+  schedule: { sentAtMs: number; dueMs: number; hadServers: boolean } | undefined
   /** The DHT servers that accepted it last time. */
   servers: number
   /** Puts happen one at a time, so that no older record follows a newer one. */
@@ -128,7 +131,6 @@ export class NameAnnouncer extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     if (!this.#dht || this.#shown.size === 0) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
-    if (this.#dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs }
 
     if (this.#haveServersChanged) {
       this.#haveServersChanged = false
@@ -141,7 +143,8 @@ export class NameAnnouncer extends WakeableWorker {
 
     // Never pause for long: the wall clock may jump, and timers stand still while a machine sleeps.
     const waitsMs = [...this.#shown].filter(([name]) => this.#canSend(name)).map(([, shown]) => this.#waitMs(shown))
-    return { next: 'later', delayMs: Math.min(routingTimes.announcePollMs, ...waitsMs) }
+    const pollMs = this.#dht?.size() === 0 ? routingTimes.serversPollMs : routingTimes.announcePollMs
+    return { next: 'later', delayMs: waitsMs.reduce((least, waitMs) => Math.min(least, waitMs), pollMs) }
   }
 
   #setSource(name: PeerId, source: Source): void {
@@ -158,25 +161,28 @@ export class NameAnnouncer extends WakeableWorker {
   async #send(dht: NameDht, name: PeerId, shown: Shown, options: Abortable): Promise<void> {
     const { source } = shown
     const { renewal } = source
-    const record = renewal ? await renewal.renew(options) : source.record!
+    const record = renewal ? await renewal.renew(options) : source.record
 
-    shown.servers = await dht.putValue(ipnsKeyOf(name), record.bytes, options)
-    if (shown.servers > 0) await renewal?.onAccepted(record)
+    const putOptions = { ...options, sparesNewer: renewal?.sparesNewer }
+    shown.servers = record ? await dht.putValue(ipnsKeyOf(name), record.bytes, putOptions) : 0
+    if (record && shown.servers > 0) await renewal?.onAccepted?.(record)
 
-    // The name stays due if it has changed meanwhile, or until the first server appears.
+    // The name stays due if it has changed meanwhile.
+    if (shown.source !== source) return
+
     const hadServers = shown.servers > 0 || dht.size() > 0
-    if (shown.source !== source || !hadServers) return
-
-    const everyMs = renewal?.everyMs ?? routingTimes.ipnsEveryMs
-    const pauseMs = shown.servers === 0 ? routingTimes.announceRetryFirstMs : everyMs
+    const wasRefused = record !== undefined && hadServers && shown.servers === 0
+    const pauseMs = wasRefused ? routingTimes.announceRetryFirstMs : (renewal?.everyMs ?? routingTimes.ipnsEveryMs)
     const sentAtMs = this.#clock.nowMs()
-    shown.schedule = { sentAtMs, dueMs: sentAtMs + pauseMs }
+    shown.schedule = { sentAtMs, dueMs: sentAtMs + pauseMs, hadServers }
   }
 
-  /** The time until the next put; 0 if the wall clock was set back to before the last one. */
+  /** The time until the next put; 0 if the first server has appeared, or the wall clock was set back before the last. */
   #waitMs({ schedule }: Shown): number {
     const nowMs = this.#clock.nowMs()
     if (!schedule || nowMs < schedule.sentAtMs) return 0
+    if (!schedule.hadServers && this.#dht?.size()) return 0
+
     return Math.max(0, schedule.dueMs - nowMs)
   }
 }

@@ -112,7 +112,8 @@ export async function openPublishing(
   membership: Membership,
 ): Promise<{ announcer: Announcer; ipns: Ipns; workers: Worker[] }> {
   const common = { dht, signer, self: signer.self, clock, random, log }
-  const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath })
+  const isPinned = settings.private ? undefined : (root: CID) => roots.has(root)
+  const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath, isPinned })
 
   // In the open network, content and the IPNS name are announced again when the DHT's servers change. In a cluster,
   // announcements depend on the members instead.

@@ -8,7 +8,7 @@ import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { waitForCopies } from '../ground/pins/wait-for-copies.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { withFetchLimit } from '../ground/reading/size-limit.ts'
-import { type PublicReadingDeps, readAsAsked } from '../public/outside/public-reading.ts'
+import { type PublicReadingDeps, readAsAsked, type Work } from '../public/outside/public-reading.ts'
 
 interface Pinned {
   cid: CID
@@ -59,9 +59,7 @@ export async function whileFetched<T>(
   const linksOf: LinksOf = (block) =>
     loose.keeps(block.cid.multihash.bytes) ? reading.linksFor(options)(block) : ports.linksOf(block)
 
-  return await readAsAsked(deps, ref, 'pin add', withFetchLimit(options), async (content, resolved, signal) => {
-    const { cid } = await resolvePath(content, resolved, { signal })
-
+  const fetchAndPin = async (cid: CID, ...[content, resolved, signal]: Parameters<Work<T>>): Promise<T> => {
     if (resolved.isOutside) {
       const { fetchAndCopyIn } = await import('../public/outside/outside.ts')
       using lease = store.lease(`pin add ${ref}`)
@@ -80,5 +78,13 @@ export async function whileFetched<T>(
     await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
 
     return await pin(cid, signal)
+  }
+
+  return await readAsAsked(deps, ref, 'pin add', withFetchLimit(options), async (content, resolved, signal) => {
+    const { cid } = await resolvePath(content, resolved, { signal })
+    const pinned = await fetchAndPin(cid, content, resolved, signal)
+
+    await pinning.components?.ipns.keep(resolved.ipnsNames ?? [], cid, { signal })
+    return pinned
   })
 }

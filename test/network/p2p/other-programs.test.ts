@@ -273,3 +273,32 @@ test('a stranger gets no private address by identify, by a push or in a record',
   await until('it has got a report, a record and a push', () => told.length >= 5)
   for (const addresses of told) assert.deepEqual(addresses, [far])
 })
+
+test("another person's record is not put over a newer one, even where the server would take it", async () => {
+  await using publisher = await testHost(open)
+  const { dht, signer } = publisher
+  const ipns = new Ipns({ dht, signer, table: new MemoryTable(), clock: systemClock, log: silentLog })
+  const old = (await ipns.publish(`/ipfs/${cid}`)).record.bytes
+  const newest = (await ipns.publish('/ipfs/bafkqaaa')).record.bytes
+
+  await using host = await testHost(open)
+  const written = []
+  const holding = (name, answer) =>
+    serverOf(host, (type) => {
+      if (type === types.putValue) written.push(name)
+      return type === types.getValue ? answer : undefined
+    })
+  const answerWith = (record) =>
+    Buffer.concat([...varintField(1, types.getValue), ...bytesField(3, ...bytesField(2, record))])
+  await using _newer = await holding('newer', answerWith(newest))
+  await using _silent = await holding('silent', 'hang up')
+  await using _same = await holding('same', answerWith(old))
+  await using _empty = await holding('empty')
+
+  const key = ipnsKeyOf(signer.self)
+  assert.equal(await host.dht.putValue(key, old, { sparesNewer: true }), 2)
+  assert.deepEqual(written.sort(), ['empty', 'same'])
+
+  await dht.putValue(key, old, { sparesNewer: true })
+  assert.ok((await dht.getValues(key)).every((value) => Buffer.from(value).equals(newest)))
+})

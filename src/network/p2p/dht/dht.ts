@@ -41,9 +41,11 @@ import { forget } from './routing-table.ts'
 import {
   type DhtValuesDeps,
   requestValue,
+  sendUnlessOutdated,
   sendValue,
   storedValue,
   storeValue,
+  supersedes,
   updateServers,
   type ValueNetwork,
 } from './values.ts'
@@ -237,17 +239,22 @@ export class Libp2pDht implements Dht {
     return merge(...this.#networks.map(namedIn))
   }
 
-  async putValue(key: Uint8Array, value: Uint8Array, options: Abortable = {}): Promise<number> {
-    for (const { prefix } of this.#networks) await storeValue(this.#values, prefix, { key, value })
+  async putValue(key: Uint8Array, value: Uint8Array, options: Parameters<Dht['putValue']>[2] = {}): Promise<number> {
+    const entry = { key, value }
+    const { sparesNewer } = options
+
+    for (const { prefix } of this.#networks) {
+      const stored = sparesNewer ? await storedValue(this.#values.datastore, prefix, key) : undefined
+      if (!(await supersedes(this.#values, stored, entry))) await storeValue(this.#values, prefix, entry)
+    }
 
     const lastRead = this.#lastRead
     this.#lastRead = undefined
     const canReuseServers = lastRead && sameBytes(lastRead.key, key) && this.#clock.monotonicMs() < lastRead.untilMs
     const servers = canReuseServers ? lastRead.servers : await this.#serversNear(key, options)
 
-    const sending = servers.map((server) =>
-      sendValue(this.#values, server, this.#networksOf(server), { key, value }, options),
-    )
+    const send = sparesNewer ? sendUnlessOutdated : sendValue
+    const sending = servers.map((server) => send(this.#values, server, this.#networksOf(server), entry, options))
     const accepted = await Promise.all(sending)
     return accepted.filter(Boolean).length
   }

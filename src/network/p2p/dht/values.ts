@@ -33,12 +33,17 @@ export interface ValueNetwork {
   prefix: string
 }
 
+interface Entry {
+  key: Uint8Array
+  value: Uint8Array
+}
+
 /** Sends a value to a server. True if the server accepted it in at least one of the DHTs. */
 export async function sendValue(
   deps: DhtValuesDeps,
   server: PeerInfo,
   networks: ValueNetwork[],
-  { key, value }: { key: Uint8Array; value: Uint8Array },
+  { key, value }: Entry,
   options: Abortable,
 ): Promise<boolean> {
   const record = valueRecord(key, value, deps.clock.nowMs())
@@ -46,6 +51,36 @@ export async function sendValue(
 
   const answers = await Promise.all(requests)
   return answers.some((answer) => answer !== undefined)
+}
+
+/** Like `sendValue`, in the DHTs in which the server answers that it has no newer record. Some would overwrite one. */
+export async function sendUnlessOutdated(
+  deps: DhtValuesDeps,
+  server: PeerInfo,
+  networks: ValueNetwork[],
+  entry: Entry,
+  options: Abortable,
+): Promise<boolean> {
+  const withoutNewer: ValueNetwork[] = []
+  for (const { network, value } of await requestValue(deps, server, networks, entry.key, options)) {
+    if (!(await supersedes(deps, value, entry))) withoutNewer.push(network)
+  }
+
+  return await sendValue(deps, server, withoutNewer, entry, options)
+}
+
+/** Whether `stored` is a valid IPNS record that is newer than the entry's. */
+export async function supersedes(
+  { signer, clock }: Pick<DhtValuesDeps, 'signer' | 'clock'>,
+  stored: Uint8Array | undefined,
+  { key, value }: Entry,
+): Promise<boolean> {
+  const publisher = ipnsPeerOf(key)
+  if (!publisher || !stored || sameBytes(stored, value)) return false
+
+  const verify = (bytes: Uint8Array) => verifyIpnsRecord(bytes, publisher, { signer, nowMs: clock.nowMs() })
+  const record = await verify(value)
+  return await isNewer(verify(stored), record)
 }
 
 /** What a server has answered in one DHT. `value` is undefined if it has none that can be read. */
@@ -157,7 +192,7 @@ export async function storedValue(
 export async function storeValue(
   { datastore, clock }: DhtValuesDeps,
   prefix: string,
-  { key, value }: { key: Uint8Array; value: Uint8Array },
+  { key, value }: Entry,
 ): Promise<void> {
   await datastore.put(datastoreKey(prefix, key), valueRecord(key, value, clock.nowMs()))
 }

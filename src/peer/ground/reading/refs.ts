@@ -11,6 +11,7 @@ import { CoreError } from '../../../core/block.ts'
 import { isUnanswered } from '../../../core/inconclusive.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
 import { formatIpnsName, parseIpnsRef } from '../../../core/ipns-name.ts'
+import type { SignedName } from '../../../core/ipns-record.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { formatRef, parseRef, type Ref } from '../../../core/ref.ts'
@@ -27,6 +28,8 @@ export interface NameResolvers extends ClusterResolvers {
 export interface MatchedRef extends Ref {
   /** Set if silent members may have a folder, name or pin that takes precedence. */
   doubt?: Error
+  /** The IPNS names that the REF has led through. */
+  ipnsNames?: SignedName[]
 }
 
 /** Matches text that is more likely a mistyped or truncated CID than a name. */
@@ -58,22 +61,23 @@ export async function resolveRef(
 
   // Follow DNSLinks and IPNS names until the path is something else.
   let path = normalized
+  const ipnsNames: SignedName[] = []
   for (let hops = 0; hops <= limits.ipnsDepthMax; hops++) {
     path = throughDnslink(path, options.dnslinks)
 
     const ipns = parseIpnsRef(path)
     if (!ipns) {
       // An IPNS record may come from a stranger, so its value is never resolved as a name of this cluster.
-      const isFromIpnsRecord = hops > 0
-      if (isFromIpnsRecord) return parseIpnsValue(path, text)
+      if (ipnsNames.length > 0) return { ...parseIpnsValue(path, text), ipnsNames }
       return await resolveCidOrName(path, resolvers, options)
     }
 
     if (!resolvers)
       throw new NodeError('NO_PEER', advise`an IPNS name needs a running peer: start one with '${commands.start()}'`)
 
-    const { value } = await resolvers.ipns.resolve(ipns.peer, options)
-    path = [value.replace(/\/+$/, ''), ...ipns.path].join('/')
+    const record = await resolvers.ipns.resolve(ipns.peer, options)
+    ipnsNames.push({ name: ipns.peer, record })
+    path = [record.value.replace(/\/+$/, ''), ...ipns.path].join('/')
   }
 
   throw new NodeError(
