@@ -36,7 +36,7 @@ export class KeptNames {
 
   constructor(deps: KeptNamesDeps) {
     this.#deps = deps
-    for (const [name] of deps.table.range({})) this.#makeDue(name)
+    for (const name of this.#names()) this.#makeDue(name)
   }
 
   /** The stored record, which may have expired. */
@@ -70,8 +70,7 @@ export class KeptNames {
 
   /** Has the records sent again that few servers have accepted, since all of those may be gone. */
   noteServersChanged(): void {
-    const { table, announcer } = this.#deps
-    for (const [name] of table.range({})) if (!announcer.isWidespread(name)) this.#makeDue(name)
+    for (const name of this.#names()) if (!this.#deps.announcer.isWidespread(name)) this.#makeDue(name)
   }
 
   #makeDue(name: PeerId): void {
@@ -96,6 +95,10 @@ export class KeptNames {
   async #supersedes(record: IpnsRecord, row: Row, name: PeerId): Promise<boolean> {
     const stored = await this.#deps.verify(row.record, name)
     return !stored || compareIpnsRecords(record, stored) < 0
+  }
+
+  #names(): PeerId[] {
+    return Array.from(this.#deps.table.range({}), ([name]) => name as PeerId)
   }
 
   #rowOf(name: PeerId): Row | undefined {
