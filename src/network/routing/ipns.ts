@@ -278,8 +278,8 @@ export class Ipns {
     return record
   }
 
-  /** An invalid or expired record has no say in what is published. */
   #ifValid(bytes: Uint8Array, name: PeerId): Promise<IpnsRecord | undefined> {
+    // An invalid or expired record has no say in what is published.
     return this.#verify(bytes, name).catch(() => undefined)
   }
 
