@@ -4,17 +4,17 @@ import type { Abortable } from '../../base/abort.ts'
 import type { HeldCount } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
 import type { BlockFiles, FileName } from './block-files.ts'
+import type { Cache } from './cache.ts'
 import type { Listed } from './catalog.ts'
 import { type Entry, ownBytesOf } from './entry.ts'
 import { storeLimits } from './limits.ts'
 import type { LooseBlocks } from './loose-blocks.ts'
 import type { MarkPhase, MarkPhaseDeps } from './mark-phase.ts'
-import type { RecentBlocks } from './recent-blocks.ts'
 
 export interface SweepDeps extends Pick<MarkPhaseDeps, 'catalog'> {
   files: BlockFiles
   loose?: Pick<LooseBlocks, 'keeps'>
-  recent?: Pick<RecentBlocks, 'keeps'>
+  cache?: Pick<Cache, 'keeps'>
   /** Limits the collection to some blocks. Other garbage stays. */
   mayDelete?: (key: Uint8Array) => boolean
   /** Says which roots are held for the cluster; undefined if that is unknown. */
@@ -87,7 +87,7 @@ export class BlockSweep {
   }
 
   #actionFor({ key, entry }: Listed): Action {
-    const { catalog, count: heldCount, loose, recent, mayDelete } = this.#deps
+    const { catalog, count: heldCount, loose, cache, mayDelete } = this.#deps
     const isMarked = this.#marking.isMarked(key)
 
     // `since` is the generation in which the block was first stored. One that is old enough may be below a lost node.
@@ -97,7 +97,8 @@ export class BlockSweep {
     // Delete the block if there is no reason to keep it.
     const isLoose = loose?.keeps(key) === true
     const isOutOfScope = !isMarked && mayDelete?.(key) === false
-    const isKept = isMarked || isLoose || isOutOfScope || recent?.keeps(key)
+    const isCached = cache?.keeps({ key, entry }) === true
+    const isKept = isMarked || isLoose || isOutOfScope || isCached
     const isInGrace = !isKept && this.#hasGrace(key)
     if (!isKept && !isInGrace && !this.#isLeased(key, entry)) return 'delete'
 

@@ -16,8 +16,6 @@ export interface Counts {
   lostBytes: number
   /** Bytes stored since the last collection, plus those that survived it only because of a lease. */
   uncollectedBytes: number
-  /** The part of `uncollectedBytes` that was only cached for reading (cache.ts). */
-  cachedBytes: number
   /** Bytes that only a grace period (grace.ts) kept at the last collection, plus those that have entered one since. */
   graceBytes: number
   /** The running total of new blocks and recorded locations. It never falls, so it shows whether any was added. */
@@ -44,7 +42,6 @@ const countNames = [
   'heldBytes',
   'lostBytes',
   'uncollectedBytes',
-  'cachedBytes',
   'graceBytes',
   'additions',
 ] as const

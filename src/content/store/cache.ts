@@ -1,33 +1,53 @@
-// Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through
-// without being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so
-// even a long read does not keep them. There is no other eviction, because only a collection knows whether a root has
-// come to need a cached block.
-//
-// Blocks that mounts read have a separate cache, `recent`, which survives automatic collections (recent-blocks.ts).
+// Bounds the space taken by content that is only read. There are two caches, and each drops what was read longest ago
+// (recent-blocks.ts): `recent` for mounts, and `fetched` for all other reads. No lease protects their blocks, so even a
+// long read does not keep them. A block that finds no room passes through without being stored.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Block, LentMemory } from '../../core/block.ts'
 import type { BlockReference, BlockWriter, LeaseOptions } from '../../core/ports.ts'
-import type { Catalog } from './catalog.ts'
+import type { Listed } from './catalog.ts'
 import { storeLimits } from './limits.ts'
-import { RecentBlocks, type RecentBlocksDeps } from './recent-blocks.ts'
+import { type CachePolicy, RecentBlocks, type RecentBlocksDeps } from './recent-blocks.ts'
+
+const mountsPolicy: CachePolicy = {
+  table: 'recent-blocks',
+  sizeBytes: storeLimits.recentBytes,
+  blockBytesMin: storeLimits.recentBlockBytesMin,
+  evictingPart: storeLimits.recentCollectingPart,
+  countsSurvivors: true,
+}
+
+const fetchedPolicy: CachePolicy = {
+  table: 'fetched-blocks',
+  sizeBytes: storeLimits.fetchedBytes,
+  blockBytesMin: storeLimits.fetchedBlockBytesMin,
+  evictingPart: storeLimits.cacheCollectingPart,
+  countsSurvivors: false,
+}
 
 export class Cache {
   readonly recent: RecentBlocks
-  readonly #counts: Catalog['counts']
-  bytesMax: number = storeLimits.cacheBytesMax
-  /** True if, since the last collection, a block did not fit beside those already cached. */
-  isFull = false
+  readonly fetched: RecentBlocks
 
   constructor(deps: RecentBlocksDeps) {
-    this.#counts = deps.catalog.counts
-    this.recent = new RecentBlocks(deps)
+    this.recent = new RecentBlocks(deps, mountsPolicy)
+    this.fetched = new RecentBlocks(deps, fetchedPolicy)
   }
 
-  /** Bytes cached since the last collection. */
-  get bytes(): number {
-    return this.#counts.cachedBytes
+  /**
+   * For a collection: whether a cache protects this block. One that was written or touched for more than a read leaves
+   * the cache of fetched content, so that it goes with its pin or folder.
+   */
+  keeps({ key, entry }: Listed): boolean {
+    // Writes for the cache leave an entry's generation at 0.
+    if (entry.generation !== 0) this.fetched.forget(key)
+    return this.recent.keeps(key) || this.fetched.keeps(key)
+  }
+
+  /** Runs a collection, and then removes the evicted blocks from both indexes. */
+  during<T>(collect: () => Promise<T>): Promise<T> {
+    return this.recent.during(() => this.fetched.during(collect))
   }
 
   /**
@@ -35,43 +55,34 @@ export class Cache {
    * the read. With `isLasting`, the blocks go to the cache of mounts.
    */
   writer(inner: BlockWriter, { isLasting }: LeaseOptions): BlockWriter {
-    const recent = isLasting ? this.recent : undefined
-    return new CachingWriter(inner, recent, (block) => this.#admit(block))
-  }
-
-  // Counts a block against the limit; false if it does not fit. The commit that stores the block persists the count.
-  #admit({ bytes }: Block): boolean {
-    const costBytes = bytes.byteLength + storeLimits.entryBytes
-    const fits = this.bytes + costBytes <= this.bytesMax
-    if (fits) this.#counts.cachedBytes += costBytes
-    else if (this.bytes > 0) this.isFull = true
-    return fits
+    return new CachingWriter(inner, isLasting ? this.recent : this.fetched, { adopts: isLasting === true })
   }
 }
 
 /** Stores a block only if its cache has room for it and the disk is not full. Otherwise `put` does nothing. */
 class CachingWriter implements BlockWriter {
   readonly #inner: BlockWriter
-  /** The mounts' cache, if the blocks go there. Otherwise `#admitToCache` decides whether a block fits. */
-  readonly #recent: RecentBlocks | undefined
-  readonly #admitToCache: (block: Block) => boolean
+  readonly #cache: RecentBlocks
+  /** A stored block that is touched joins the cache, even if it was stored for another reason. */
+  readonly #adopts: boolean
+  #hasAdmitted = false
   #isDiskFull = false
   #uncommittedBytes = 0
 
-  constructor(inner: BlockWriter, recent: RecentBlocks | undefined, admitToCache: (block: Block) => boolean) {
+  constructor(inner: BlockWriter, cache: RecentBlocks, { adopts }: { adopts: boolean }) {
     this.#inner = inner
-    this.#recent = recent
-    this.#admitToCache = admitToCache
+    this.#cache = cache
+    this.#adopts = adopts
   }
 
   async put(block: Block, options?: Abortable): Promise<void> {
     const isStored = this.touch(block.cid)
     if (isStored || this.#isDiskFull) return
 
-    const recent = this.#recent
-    const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admitToCache(block)
+    const isAdmitted = await this.#cache.admit(block.cid, block.bytes.byteLength)
     if (!isAdmitted) return
 
+    this.#hasAdmitted = true
     await this.#inner.put(block, options).catch(this.#noteFullDisk)
     this.#uncommittedBytes += block.bytes.byteLength
 
@@ -83,7 +94,8 @@ class CachingWriter implements BlockWriter {
 
   touch(cid: CID): boolean {
     try {
-      this.#recent?.touch(cid)
+      if (this.#adopts) this.#cache.touch(cid)
+      else this.#cache.refresh(cid)
       return this.#inner.touch(cid)
     } catch (error) {
       this.#noteFullDisk(error)
@@ -92,7 +104,9 @@ class CachingWriter implements BlockWriter {
   }
 
   async flush(options?: Parameters<BlockWriter['flush']>[0]): Promise<void> {
-    await Promise.all([this.#recent?.save(), this.#inner.flush(options).catch(this.#noteFullDisk)])
+    // A read that has fetched nothing must not cost a commit. The new order is saved with a later one.
+    const saving = this.#adopts || this.#hasAdmitted ? this.#cache.save() : undefined
+    await Promise.all([saving, this.#inner.flush(options).catch(this.#noteFullDisk)])
   }
 
   lend(sizeBytes: number): LentMemory | undefined {
@@ -107,11 +121,9 @@ class CachingWriter implements BlockWriter {
     return this.#inner[Symbol.asyncDispose]()
   }
 
-  /** Uncommitted blocks must not fill the mounts' cache, since eviction deletes only what the catalog lists. */
+  /** Uncommitted blocks must not fill the cache, since eviction deletes only what the catalog lists. */
   #needsFlush(): boolean {
-    if (!this.#recent) return false
-
-    const headroomBytes = this.#recent.bytesMax * (1 - storeLimits.evictFromPart)
+    const headroomBytes = this.#cache.bytesMax * (1 - storeLimits.evictFromPart)
     return this.#uncommittedBytes >= headroomBytes
   }
 
@@ -122,7 +134,12 @@ class CachingWriter implements BlockWriter {
   }
 }
 
-/** The cache's size limit for a store with this capacity, on a disk with this much space for the cache. Pure. */
-export function cacheBound(capacity: number, availableBytes: number): number {
-  return Math.min(storeLimits.cacheBytesMax, capacity / 10, availableBytes / 4)
+/**
+ * The limit of the cache of fetched content. `availableBytes` is the disk space that would be free without it. A small
+ * capacity lowers only the default size. Pure.
+ */
+export function cacheBound(limits: { sizeBytes: number; capacity: number; availableBytes: number }): number {
+  const { sizeBytes, capacity, availableBytes } = limits
+  const wantedBytes = sizeBytes === storeLimits.fetchedBytes ? Math.min(sizeBytes, capacity / 10) : sizeBytes
+  return Math.min(wantedBytes, availableBytes / 4)
 }

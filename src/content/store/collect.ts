@@ -11,8 +11,8 @@
 //     the lease ends meanwhile, because its pin may come too late for the marking;
 //   - loose blocks, which are kept on their own, without a root (see `LooseBlocks`);
 //   - blocks in a grace period (grace.ts);
-//   - blocks that a mount has read recently, that may be below a lost node, or that were rescued after the loss of the
-//     catalog.
+//   - blocks that a cache protects (cache.ts), that may be below a lost node, or that were rescued after the loss of
+//     the catalog.
 //
 // It also updates each block's `held` flag, which says that the block is kept for the cluster. A block is held if it is
 // loose, a held root reaches it, or a lease for held content protects it.
@@ -54,6 +54,8 @@ export interface CollectOptions extends Abortable, Reporting {
    * blocks whose roots were lost with a catalog.
    */
   isRequested?: boolean
+  /** The cache of fetched content stays. Otherwise the collection empties it. */
+  keepsFetched?: boolean
 }
 
 /** Describes the blocks that leases protected from a collection. */

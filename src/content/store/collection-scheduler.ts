@@ -1,9 +1,8 @@
 // Decides when to collect garbage. A collection reads the metadata of all roots, so it runs after an explicit release,
-// when enough has been written to justify the cost, or when the read cache is full. Replacing a named root, as every
-// edit in a folder does, leads to a collection only when space is short.
+// or when enough has been written to justify the cost. Replacing a named root, as every edit in a folder does, leads to
+// a collection only when space is short.
 //
-// This worker also sizes two caches. `store.cache` has blocks that were only read, and each collection empties it.
-// `store.cache.recent` has the blocks that mounts have read, and survives automatic collections.
+// This worker also sizes the two caches of blocks that were only read (cache.ts).
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
@@ -32,6 +31,8 @@ export interface CollectionSchedulerOptions {
    */
   capacity?: number | undefined
   'cache.size'?: number
+  'cache.fetched'?: number
+  network?: 'private' | 'open'
 }
 
 /** The due time of work that is not scheduled. */
@@ -41,6 +42,10 @@ export class CollectionScheduler extends WakeableWorker {
   readonly name = 'collection'
   readonly #deps: CollectionSchedulerDeps
   #capacity = Number.POSITIVE_INFINITY
+  #fetchedBytes: number
+  /** The disk space that would be free without the cache of fetched content. */
+  #availableBytes = Number.POSITIVE_INFINITY
+  readonly #isOpenNetwork: boolean
   #last: LastCollection
   /** When an explicitly requested collection is due, regardless of free space. */
   #requestDueMs: number | undefined
@@ -52,6 +57,8 @@ export class CollectionScheduler extends WakeableWorker {
   constructor(deps: CollectionSchedulerDeps, options: CollectionSchedulerOptions = {}) {
     super()
     this.#deps = deps
+    this.#isOpenNetwork = options.network === 'open'
+    this.#fetchedBytes = options['cache.fetched'] ?? storeLimits.fetchedBytes
     this.capacity = options.capacity
     this.cacheBytes = options['cache.size'] ?? storeLimits.recentBytes
     deps.store.cache.recent.space = deps.space
@@ -61,7 +68,20 @@ export class CollectionScheduler extends WakeableWorker {
   /** The size that the store should stay below; 0 or undefined for no limit but the disk. */
   set capacity(bytes: number | undefined) {
     this.#capacity = bytes || Number.POSITIVE_INFINITY
-    this.#deps.store.cache.bytesMax = cacheBound(this.#capacity, Number.POSITIVE_INFINITY)
+    this.#boundFetched()
+  }
+
+  /** The setting `cache.fetched`. */
+  set fetchedBytes(bytes: number) {
+    const isSmaller = bytes < this.#fetchedBytes
+    this.#fetchedBytes = bytes
+    this.#boundFetched()
+    if (isSmaller) this.wake()
+  }
+
+  #boundFetched(): void {
+    const bounds = { sizeBytes: this.#fetchedBytes, capacity: this.#capacity, availableBytes: this.#availableBytes }
+    this.#deps.store.cache.fetched.sizeBytes = cacheBound(bounds)
   }
 
   /** The size limit of the mounts' cache. */
@@ -133,7 +153,9 @@ export class CollectionScheduler extends WakeableWorker {
 
   #fitCacheTo(space: DiskSpace): void {
     const { cache } = this.#deps.store
-    cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
+    this.#availableBytes = space.freeBytes + cache.fetched.bytes
+    this.#boundFetched()
+    cache.fetched.trim()
     cache.recent.adapt(space)
   }
 
@@ -160,7 +182,9 @@ export class CollectionScheduler extends WakeableWorker {
 
     try {
       const startedMs = clock.monotonicMs()
-      const collected = await store.gc({ signal })
+      // In a cluster, what was released may be a purged file, of which no cached copy should stay.
+      const keepsFetched = this.#isOpenNetwork || requestDueMs === undefined
+      const collected = await store.gc({ signal, keepsFetched })
       // A request that arrived during the collection stays due.
       if (this.#requestDueMs === requestDueMs) this.#requestDueMs = undefined
 

@@ -45,12 +45,6 @@ export function nextCollectionMs(last: LastCollection, usage: Usage, requestDueM
   const isWorthwhile = garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && werePinsRemoved)
   if (isWorthwhile) dueTimesMs.push(afterPause(last, storeTimes.collectEveryMs))
 
-  if (garbage.isCacheFull) {
-    // Limit these collections to a fraction of the time. With 1/50, one that took 2 s is followed by a pause of 100 s.
-    const pauseMs = (last.tookMs ?? 0) / storeLimits.cacheCollectingPart
-    dueTimesMs.push(afterPause(last, Math.max(storeTimes.collectEveryMs, pauseMs)))
-  }
-
   // The garbage estimate does not cover replaced roots, although replacing one can release any amount. So if space is
   // short, a replaced root also leads to a collection eventually.
   const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced

@@ -8,7 +8,6 @@ import type { Leased, Spared } from './collect.ts'
 export interface Garbage {
   /** The estimated size of the garbage, not counting blocks that removed roots have left behind. */
   bytes: number
-  isCacheFull: boolean
   /** Pins removed since the store was opened. */
   pinsRemoved: number
   /** Named roots replaced or removed since the store was opened. */
@@ -40,7 +39,6 @@ export class GarbageEstimate {
     // Subtract the earlier counts instead of setting zero, because writes continued during the collection.
     await catalog.change(() => {
       catalog.counts.uncollectedBytes += collected.leased.bytes - countsBefore.uncollectedBytes
-      catalog.counts.cachedBytes -= countsBefore.cachedBytes
       catalog.counts.graceBytes += collected.graceBytes - countsBefore.graceBytes
     })
     this.#leased = collected.leased

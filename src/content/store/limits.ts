@@ -22,8 +22,10 @@ export const storeLimits = {
   graceRowsBatch: 64,
   /** While blocks are in a grace period, writers measure the free space each time they have stored this much. */
   graceCheckBytes: MiB,
-  /** The size of the cache for content that is only read: enough for a web site or an album, and small on any disk. */
-  cacheBytesMax: 256 * MiB,
+  /** The default of `cache.fetched`: enough for a web site or an album, and small on any disk. */
+  fetchedBytes: 256 * MiB,
+  /** In that cache, a smaller block counts as having this size, so that by default its index has 65,536 rows at most. */
+  fetchedBlockBytesMin: 4 * KiB,
   /** The default of `cache.size`: a film or some hundred photos, and under 2% of a small laptop's disk. */
   recentBytes: 2e9,
   /**
@@ -31,14 +33,15 @@ export const storeLimits = {
    * `cache.size`.
    */
   recentBlockBytesMin: 16 * 1024,
-  /** Eviction from the mounts' cache begins when this part of it is full, early enough that reads need not wait. */
+  /** Eviction from a cache begins when this part of it is full, early enough that reads need not wait. */
   evictFromPart: 0.9,
-  /** Eviction shrinks the mounts' cache to this part of its size, which frees enough to justify a collection. */
+  /** Eviction shrinks a cache to this part of its size, which frees enough to justify a collection. */
   evictToPart: 0.7,
   /** Roughly what a block costs in the catalog besides its bytes. */
   entryBytes: 128,
-  /** Collections that only empty the cache take at most this part of the time. */
+  /** Slow evictions from the cache of fetched content, and from that of mounts, take at most this part of the time. */
   cacheCollectingPart: 1 / 50,
+  recentCollectingPart: 1 / 5,
   /** The most locations that one read tries, because a common block can be in thousands of files. */
   locationsTriedMax: 64,
   /** Locations changed in one transaction. */

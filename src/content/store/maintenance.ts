@@ -86,23 +86,23 @@ export class StoreMaintenance {
       await adoptOrphans(deps, options)
 
       const count = jointCount(this.#heldCounters)
-      const { recent } = this.#store.cache
+      const { cache } = this.#store
       const isRequested = options.isRequested === true
+      if (!options.keepsFetched) cache.fetched.shrinkTo(0)
       if (isRequested) {
-        recent.shrinkTo(0)
+        cache.recent.shrinkTo(0)
         await this.#store.grace.end()
       }
 
       // Three parts wrap the collection, listed from the innermost to the outermost:
-      // - `recent` afterwards removes the evicted blocks from its index.
+      // - `cache` afterwards removes the evicted blocks from its indexes.
       // - `garbage` afterwards resets its estimate.
       // - `loose` first withdraws the protection of loose blocks, if the user has requested the collection.
-      const markAndSweep = () => collect({ ...deps, count, recent }, options)
-      const withRecent = () => recent.during(markAndSweep)
-      const withEstimate = () => this.#deps.garbage.collect(withRecent)
+      const markAndSweep = () => collect({ ...deps, count, cache }, options)
+      const withCache = () => cache.during(markAndSweep)
+      const withEstimate = () => this.#deps.garbage.collect(withCache)
       const { blocks, bytes, kept, incomplete } = await this.#store.loose.during({ isRequested }, withEstimate)
 
-      this.#store.cache.isFull = false
       await tidyClones(deps, options)
       return { blocks, bytes, kept, incomplete }
     })
@@ -119,7 +119,7 @@ export class StoreMaintenance {
       const deps = {
         ...this.#collectDeps(),
         count: jointCount(this.#heldCounters),
-        recent: this.#store.cache.recent,
+        cache: this.#store.cache,
         mayDelete,
       }
       await this.#store.loose.during({ isRequested: false }, () => collect(deps, options))

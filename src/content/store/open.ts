@@ -191,7 +191,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#leafMarks = new LeafMarks({ catalog, log })
 
     const collect = (): Promise<Collected> => this.gc({ signal: this.#closing.signal })
-    this.cache = new Cache({ catalog, clock, log, collect })
+    const evict = (): Promise<Collected> => this.gc({ signal: this.#closing.signal, keepsFetched: true })
+    this.cache = new Cache({ catalog, clock, log, collect: evict })
     this.grace = new Grace({ catalog, clock, log })
     this.room = new GraceRoom({ grace: this.grace, counts: catalog.counts, collect, log })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
@@ -476,7 +477,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const { graceBytes } = this.#catalog.counts
     const expiredBytes = graceBytes > 0 && this.grace.hasExpired ? graceBytes : 0
     const bytes = this.#garbage.bytes(this.#oldestLease()) + expiredBytes
-    return { bytes, isCacheFull: this.cache.isFull, pinsRemoved: this.pins.removed, rootsReplaced: this.pins.replaced }
+    return { bytes, pinsRemoved: this.pins.removed, rootsReplaced: this.pins.replaced }
   }
 
   /** Waits for a running collection; writers must have been flushed. */
@@ -488,6 +489,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#closing.abort()
     await this.diskChanges.ended()
     await this.#maintenance.ended
+    await this.cache.fetched.save()
     await this.#catalog[Symbol.asyncDispose]()
   }
 

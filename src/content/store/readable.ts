@@ -7,12 +7,13 @@ import { useFallback } from '../../base/failures.ts'
 import { type Block, type LentMemory, requireKnownHash } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing, UnfinishedFetch } from '../../core/ports.ts'
 import type { BlockMemory } from './block-memory.ts'
+import type { Cache } from './cache.ts'
 import type { Catalog } from './catalog.ts'
 import { referenceChanged } from './errors.ts'
 import type { StoreReferences } from './references.ts'
 
 interface ReadableDeps {
-  store: Required<Omit<BlockStore, 'use' | 'fetchAll' | 'canDerive' | 'takeFresh'>>
+  store: Required<Omit<BlockStore, 'use' | 'fetchAll' | 'canDerive' | 'takeFresh'>> & { cache: Cache }
   catalog: Catalog
   references: StoreReferences
   memory: BlockMemory
@@ -45,16 +46,21 @@ export class ReadableBlocks implements BlockStore {
 
   async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
     if (this.#isUnlisted(cid)) return await this.#readFromUserFile(cid, options)
+
+    this.#deps.store.cache.fetched.refresh(cid)
     return await this.#deps.store.get(cid, options)
   }
 
   async unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
     if (this.#isUnlisted(cid)) return (await this.#readFromUserFile(cid, options)).bytes
+
+    this.#deps.store.cache.fetched.refresh(cid)
     return await this.#deps.store.unverified(cid, options)
   }
 
   async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
     const { store, references } = this.#deps
+    store.cache.fetched.refresh(cid)
     if (!store.isReference(cid)) return await store.lendUnverified(cid)
 
     const sizeBytes = this.sizeOf(cid)

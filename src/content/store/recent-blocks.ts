@@ -1,6 +1,6 @@
-// The part of the cache that survives automatic garbage collections and restarts: the blocks that mounts have read, in
-// the order of their last use. Eviction only withdraws this protection and runs a collection, so it cannot delete a
-// block that a root or a lease needs.
+// The index of one cache (cache.ts): its blocks in the order of their last use. It survives restarts. Eviction only
+// withdraws the cache's protection and runs a collection, so it cannot delete a block that a root, a lease or a grace
+// period needs.
 //
 // An eviction has three steps. `shrinkTo` marks the least recently read blocks as evicted. A collection then deletes
 // those that nothing else needs. Finally `during`, which wraps every collection, removes them from the index.
@@ -25,6 +25,18 @@ export interface RecentBlocksDeps {
   collect: () => Promise<unknown>
 }
 
+export interface CachePolicy {
+  table: string
+  /** The default size. */
+  sizeBytes: number
+  /** A smaller block counts as having this size, which bounds the index. */
+  blockBytesMin: number
+  /** Slow or fruitless evictions take at most this part of the time. */
+  evictingPart: number
+  /** An evicted leaf that the collection could not delete goes on counting. */
+  countsSurvivors: boolean
+}
+
 /** The last read of a cached block. */
 interface Use {
   /** A counter that grows with every read. */
@@ -36,10 +48,10 @@ interface Use {
 }
 
 export class RecentBlocks {
-  /** The setting `cache.size`. */
-  sizeBytes: number = storeLimits.recentBytes
+  sizeBytes: number
   space: (() => Promise<DiskSpace>) | undefined
   readonly #deps: RecentBlocksDeps
+  readonly #policy: CachePolicy
   readonly #table: Table
   #loaded: Map<string, Use> | undefined
   /** The rows of the index that have changed since the last `save`. */
@@ -56,9 +68,11 @@ export class RecentBlocks {
   #evicting: Promise<void> | undefined
   #nextEvictionMs = 0
 
-  constructor(deps: RecentBlocksDeps) {
+  constructor(deps: RecentBlocksDeps, policy: CachePolicy) {
     this.#deps = deps
-    this.#table = new CatalogTable(deps.catalog, 'recent-blocks')
+    this.#policy = policy
+    this.sizeBytes = policy.sizeBytes
+    this.#table = new CatalogTable(deps.catalog, policy.table)
   }
 
   get bytes(): number {
@@ -78,27 +92,40 @@ export class RecentBlocks {
     return use !== undefined && use.order > this.#evictedOrder
   }
 
+  /** Records a read, if the block is in this cache. It writes nothing, except once for each batch of blocks. */
+  refresh(cid: CID): boolean {
+    if (this.#uses.size === 0) return false
+
+    const row = rowOf(cid.multihash.bytes)
+    const lastUse = this.#uses.get(row)
+    if (lastUse) this.#recordUse(cid, lastUse.bytes, row)
+    return lastUse !== undefined
+  }
+
+  forget(key: Uint8Array): void {
+    if (this.#uses.size === 0) return
+
+    const row = rowOf(key)
+    if (this.#uses.has(row)) this.#set(row, undefined)
+  }
+
   /**
    * Records a read of a stored block. A block that is not in this cache yet is added if it fits without an eviction,
    * unless it is held for the cluster or is only in a user's file.
    */
   touch(cid: CID): void {
-    const { catalog } = this.#deps
-    const lastUse = this.#uses.get(rowOf(cid.multihash.bytes))
-    if (lastUse) {
-      this.#recordUse(cid, lastUse.bytes)
-      return
-    }
+    if (this.refresh(cid)) return
 
+    const { catalog } = this.#deps
     const entry = catalog.entry(cid.multihash.bytes)
     if (!entry || entry.kind === 'reference' || catalog.countsAsHeld(entry)) return
-    if (this.#fits(entry.sizeBytes, storeLimits.evictFromPart)) this.#recordUse(cid, costOf(entry.sizeBytes))
+    if (this.#fits(entry.sizeBytes, storeLimits.evictFromPart)) this.#recordUse(cid, this.#costOf(entry.sizeBytes))
   }
 
   /** Adds a block to the cache's index, evicting others if needed. False if there is no room to store the block. */
   async admit(cid: CID, sizeBytes: number): Promise<boolean> {
     await this.#measureSpace()
-    if (costOf(sizeBytes) > this.bytesMax) return false
+    if (this.#costOf(sizeBytes) > this.bytesMax) return false
 
     const isNearlyFull = !this.#fits(sizeBytes, storeLimits.evictFromPart)
     if (isNearlyFull) this.#evict()
@@ -107,7 +134,7 @@ export class RecentBlocks {
     if (!this.#fits(sizeBytes)) await this.#evicting
     if (!this.#fits(sizeBytes)) return false
 
-    this.#recordUse(cid, costOf(sizeBytes))
+    this.#recordUse(cid, this.#costOf(sizeBytes))
     return true
   }
 
@@ -126,6 +153,11 @@ export class RecentBlocks {
   /** Limits the cache to half of the disk space that would be free without it, not counting the reserve. */
   readonly adapt = (space: DiskSpace): void => {
     this.#diskLimitBytes = Math.max(0, space.freeBytes + this.bytes - reserveOf(space)) / 2
+    this.trim()
+  }
+
+  /** Starts an eviction if the limit has fallen below the size. */
+  trim(): void {
     if (this.bytes > this.bytesMax) this.#evict()
   }
 
@@ -150,15 +182,15 @@ export class RecentBlocks {
   }
 
   /**
-   * Removes the blocks up to `evictedOrder` from the index. A leaf that the collection could not delete is treated as if
-   * it had just been read. It must still count against the cache's size, or reading could add such blocks without limit.
+   * Removes the blocks up to `evictedOrder` from the index. With `countsSurvivors`, a leaf that the collection could
+   * not delete is treated as if it had just been read, or reading a mount could add such blocks without limit.
    */
   #removeEvicted(evictedOrder: number): void {
     const survivors: [string, Use][] = []
     for (const [row, use] of this.#uses) {
       if (use.order > evictedOrder) break
 
-      if (use.isLeaf && this.#isStillOnlyCached(row)) survivors.push([row, use])
+      if (this.#policy.countsSurvivors && use.isLeaf && this.#isStillOnlyCached(row)) survivors.push([row, use])
       else this.#set(row, undefined)
     }
 
@@ -209,21 +241,25 @@ export class RecentBlocks {
     collect().then(onCollectionEnd, onCollectionEnd)
   }
 
-  /** After a slow or fruitless eviction, pauses so that evictions take at most a fifth of the time. */
+  /** After a slow or fruitless eviction, pauses so that evictions take only a part of the time. */
   #pauseEvictionsIfCostly({ startMs, removedBefore }: { startMs: number; removedBefore: number }): void {
     const tookMs = this.#deps.clock.monotonicMs() - startMs
     const isCheap = tookMs < storeTimes.evictionWaitMs && this.#removedCount > removedBefore
-    const intervalMs = Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
+    const intervalMs = Math.max(storeTimes.evictionWaitMs, tookMs / this.#policy.evictingPart)
     this.#nextEvictionMs = isCheap ? 0 : startMs + intervalMs
   }
 
   /** True if the cache, with one more block of this size, stays within `part` of its limit. */
   #fits(sizeBytes: number, part = 1): boolean {
-    return this.bytes + costOf(sizeBytes) <= this.bytesMax * part
+    return this.bytes + this.#costOf(sizeBytes) <= this.bytesMax * part
   }
 
-  #recordUse(cid: CID, bytes: number): void {
-    this.#set(rowOf(cid.multihash.bytes), { order: this.#nextOrder(), bytes, isLeaf: cid.code === codecs.raw })
+  #costOf(sizeBytes: number): number {
+    return Math.max(sizeBytes, this.#policy.blockBytesMin)
+  }
+
+  #recordUse(cid: CID, bytes: number, row: string = rowOf(cid.multihash.bytes)): void {
+    this.#set(row, { order: this.#nextOrder(), bytes, isLeaf: cid.code === codecs.raw })
     if (this.#unsaved.size >= limits.tableBatchMax) void this.save()
   }
 
@@ -261,7 +297,6 @@ export class RecentBlocks {
 }
 
 const rowOf = (key: Uint8Array): string => Buffer.from(key).toString('base64url')
-const costOf = (sizeBytes: number): number => Math.max(sizeBytes, storeLimits.recentBlockBytesMin)
 
 function encode({ order, bytes, isLeaf }: Use): Uint8Array {
   return Buffer.concat([order, bytes, Number(isLeaf)].map(varintBytes))

@@ -92,6 +92,7 @@ export interface Config
   readonly profile: string
   readonly capacity: number
   readonly 'cache.size': number
+  readonly 'cache.fetched': number
   readonly copies: number
   /** Bytes per second; 0 is no limit. */
   readonly 'repair.rate': number
@@ -299,7 +300,7 @@ export const configKeys: KeyDocs = {
     atOnce: true,
     fallback: 100e9,
     explain:
-      'storage that this machine offers to the cluster, such as 500GB; 0 stores nothing for others; unless set, it follows the size of added disks',
+      'storage that this machine offers to the cluster, such as 500GB; 0 stores nothing for others; unless set, it follows the size of added disks. If set, it limits the new pins of an open peer',
     show: exactSize,
     parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 500GB'),
   },
@@ -307,6 +308,13 @@ export const configKeys: KeyDocs = {
     atOnce: true,
     fallback: storeLimits.recentBytes,
     explain: 'disk space for content that was read through mounts, such as 10GB; 0 caches nothing',
+    show: exactSize,
+    parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 10GB'),
+  },
+  'cache.fetched': {
+    atOnce: true,
+    fallback: storeLimits.fetchedBytes,
+    explain: 'disk space for content that `cat`, `ls`, the gateway or a link has fetched; 0 caches nothing',
     show: exactSize,
     parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 10GB'),
   },

@@ -43,6 +43,7 @@ export async function changeParts(
   machines.rename(config.name)
   collections.capacity = config.capacity
   collections.cacheBytes = config['cache.size']
+  collections.fetchedBytes = config['cache.fetched']
 
   components.announcer.changeScope(config.provide)
   components.records.change(config)

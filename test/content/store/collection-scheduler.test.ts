@@ -253,27 +253,27 @@ test('pressure comes from the capacity of the store or the free space of the dis
 })
 
 test('one long read keeps the store within the bound of the cache, whatever other leases are open', () =>
-  collectingStore(async ({ clock, store, startedMs }) => {
+  collectingStore(async ({ clock, store }) => {
     using _other = store.lease('adding')
     using lease = store.lease('cat', { isCache: true })
     await using writer = store.writer(lease)
     let cached = 0
     for (let read = 0; read < 200; read++) {
       const block = blockOf(40_000)
-      await writer.put(block)
+      await clock.until(writer.put(block))
       await writer.flush()
       if (store.has(block.cid)) cached++
       assert.ok(store.stats().bytes <= 100_000)
       await clock.advance(10_000)
     }
-    assert.ok(startedMs.length > 3 && cached > 2 * 3, 'the cache is emptied, and fills again')
+    assert.ok(cached > 100, 'newer blocks displace older ones')
   }))
 
 test('the cache takes a quarter of the free space at most', () =>
   collectingStore(async (world) => {
     world.space = { freeBytes: 40_000, totalBytes: 100_000 }
     await world.clock.advance(storeTimes.collectPollMs)
-    assert.equal(world.store.cache.bytesMax, 10_000)
+    assert.equal(world.store.cache.fetched.bytesMax, 10_000)
   }))
 
 test('a cached block stays once a lease or a root needs it, and the cache is still counted after a restart', async () => {
@@ -283,12 +283,12 @@ test('a cached block stays once a lease or a root needs it, and the cache is sti
   const reading = store.writer(store.lease('cat', { isCache: true }))
   for (const block of [touched, rooted, other]) await reading.put(block)
   await reading.flush()
-  assert.ok((await openMemoryStore({ disk, linksOf })).cache.bytes >= 3_000)
+  assert.ok((await openMemoryStore({ disk, linksOf })).cache.fetched.bytes >= 3_000)
   const keeping = store.writer(store.lease('pin add'))
   assert.ok(keeping.touch(touched.cid))
   await keeping.flush()
   await store.pins.keep('folder', rooted.cid)
-  assert.deepEqual([(await store.gc()).blocks, store.has(other.cid), store.cache.bytes], [1, false, 0])
+  assert.deepEqual([(await store.gc()).blocks, store.has(other.cid), store.cache.fetched.bytes], [1, false, 0])
 })
 
 test('a full disk does not fail a read', async () => {
@@ -366,4 +366,76 @@ test('a deletion from the blockstore is collected soon, without other garbage', 
       blocks.map(({ cid }) => store.has(cid)),
       [false, true],
     )
+  }))
+
+/** Reads as the gateway does: from the store if it has the block, and otherwise through the cache. */
+async function read(store: Store, block: Block): Promise<void> {
+  if (store.has(block.cid)) return void (await store.readable.get(block.cid))
+
+  using lease = store.lease('gateway', { isCache: true })
+  await using writer = store.writer(lease)
+  await writer.put(block)
+  await writer.flush()
+}
+
+test('the cache of fetched content holds the most recently read blocks, within its size', async () => {
+  const reads = fc.array(fc.nat(19), { minLength: 30, maxLength: 60 })
+  const property = fc.asyncProperty(reads, async (indexes) => {
+    await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock: new VirtualClock() })
+    store.cache.fetched.sizeBytes = 100_000
+    const blocks = Array.from({ length: 20 }, () => blockOf(10_000))
+
+    for (const index of indexes) {
+      await read(store, blocks[index])
+      assert.ok(store.stats().bytes <= 100_000)
+    }
+
+    const latest = [...new Set(indexes.toReversed())].slice(0, 6)
+    assert.ok(latest.every((index) => store.has(blocks[index].cid)))
+  })
+  await fc.assert(property, { seed: 1, numRuns: 20 })
+})
+
+test('an eviction spares grace periods, and the order of reads outlasts a restart', async () => {
+  const disk = new MemoryDisk()
+  const [favorite, oldest, unpinned, ...rest] = Array.from({ length: 12 }, () => blockOf(10_000))
+  {
+    await using before = await openMemoryStore({ disk, linksOf, clock: new VirtualClock() })
+    for (const block of [unpinned, favorite, oldest, ...rest.slice(0, 5), favorite]) await read(before, block)
+
+    using lease = before.lease('add', { isUnpinned: true })
+    await using writer = before.writer(lease)
+    await writer.put(unpinned)
+    await writer.flush()
+  }
+
+  await using store = await openMemoryStore({ disk, linksOf, clock: new VirtualClock() })
+  store.cache.fetched.sizeBytes = 100_000
+  for (const block of rest.slice(5)) await read(store, block)
+  assert.deepEqual(
+    [favorite, oldest, unpinned].map(({ cid }) => store.has(cid)),
+    [true, false, true],
+  )
+})
+
+test('content that was cached and then pinned goes with its pin', async () => {
+  await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf })
+  const [once, other] = [blockOf(1_000), blockOf(1_000)]
+  for (const block of [once, other]) await read(store, block)
+
+  await store.pins.remove((await pinned(store, [once])).cid, { kind: 'withdrawn' })
+  await store.gc({ keepsFetched: true })
+  assert.deepEqual([store.has(once.cid), store.has(other.cid)], [false, true])
+})
+
+test('a release in a cluster empties the cache, and so does a size of 0', () =>
+  collectingStore(async ({ clock, store, collecting }) => {
+    const block = blockOf(1_000)
+    for (const empty of [() => collecting.soon(), () => (collecting.fetchedBytes = 0)]) {
+      await read(store, block)
+      assert.ok(store.has(block.cid))
+      empty()
+      await clock.advance(hour)
+      assert.ok(!store.has(block.cid))
+    }
   }))
