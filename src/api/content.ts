@@ -99,6 +99,10 @@ const getResult = object({
   ),
   snapshot: optional(flag('with `follow`: the ticket is for fixed content, so no change will ever arrive')),
   setAside: optional(list(text(), 'with `follow`: the new paths of your own files whose places were needed')),
+  pinned: optional(
+    flag('true with `pin`; false on an open peer that has no pin of the content, and does not announce it'),
+  ),
+  ...copiesReport,
 })
 export type Got = TypeOf<typeof getResult>
 
@@ -186,6 +190,8 @@ export const contentOperations = {
       preserveMtime: optional(flag('restore stored modification times; default: only for a ticket')),
       password: optional(text('the password of a ticket')),
       follow: optional(flag('with a ticket: keep the directory current from now on')),
+      pin: optional(flag('also pin the content, so that this peer keeps and offers it; not with a ticket')),
+      reference: optional(flag('with `pin`: reference the written files instead of storing a second copy')),
       ...bounded,
       ...fromPublic,
     },

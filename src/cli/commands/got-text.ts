@@ -14,6 +14,7 @@ export async function reportGot(
 ): Promise<void> {
   await output.result(got, gotText(got, { isFromSender }))
 
+  if (got.note) output.say(got.note)
   if (got.removed) output.say(`${counted(got.removed, 'file')} removed that the source no longer has`)
   if (got.foreign?.length) output.say(foreignText(got.foreign))
   if (got.foreign?.length && suggestsSince) output.say(sinceAdvice)
@@ -28,7 +29,7 @@ function gotText(got: Got, { isFromSender }: { isFromSender: boolean }): string 
   const from = sources === 0 ? 'already stored on this machine' : `${part}from ${source}`
   const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
 
-  return `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}`
+  return `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}${got.pinned ? ', pinned' : ''}`
 }
 
 function foreignText(foreign: readonly string[]): string {

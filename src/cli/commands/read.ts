@@ -2,7 +2,9 @@
 // providers.
 
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import { sinceWithTicket } from '../../advice/tickets.ts'
+import { pinConflictOf } from '../../core/input/get-options.ts'
 import { hasTicket, isForGuest } from '../../core/input/pasted-message.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
@@ -41,6 +43,11 @@ const registerGet: Register = (parent) =>
       ['--since <old>', 'update a directory that has the REF OLD: fetch, write and delete only what differs'],
       ['--preserve-mode', "restore the permissions stored by 'add --preserve-mode'"],
       ['--preserve-mtime', "restore the modification times stored by 'add --preserve-mtime'"],
+      ['--pin', 'also pin the content, so that this peer keeps it and offers it to others'],
+      [
+        '--reference',
+        'with --pin: reference the written files instead of storing a second copy (they must not change)',
+      ],
       maxSizeFlag,
       publicFlag,
       ['--password', 'with a ticket: read its password from a prompt, or the first line of stdin if that is free'],
@@ -49,6 +56,7 @@ const registerGet: Register = (parent) =>
     examples: [
       'potluck get bafy… -o photos',
       'potluck get team/handbook',
+      'potluck get bafy… --pin --reference                          offer it to others, from the files',
       'potluck get team/site -o /srv/site --overwrite --delete     update a mirror',
       'potluck get team/site -o /srv/site --since bafy…             the same, at the cost of the change',
       'potluck get /ipns/k51…/2024',
@@ -60,6 +68,9 @@ const registerGet: Register = (parent) =>
 
 async function get(context: Context, words: string[], flags: Record<string, unknown>): Promise<void> {
   const ref = refIn(words)
+  const pinConflict = pinConflictOf(ref, flags)
+  if (pinConflict) throw new NodeError('REQUEST_INVALID', pinConflict)
+
   if (ref === '-' || isForGuest(ref, flags)) {
     if (flags.since !== undefined) throw new NodeError('REQUEST_INVALID', sinceWithTicket)
 
@@ -79,10 +90,13 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
     )
   if (target !== 'place' && flags.public)
     throw new NodeError('REQUEST_INVALID', '--public needs a file or directory as output')
+  if (target !== 'place' && flags.pin)
+    throw new NodeError('REQUEST_INVALID', '--pin needs a file or directory as output')
   if (target !== 'place' && flags.since !== undefined)
     throw new NodeError('REQUEST_INVALID', '--since needs a directory as output')
 
-  await using peer = await context.readingPeer('get')
+  // A reading peer may have a temporary home directory, which would lose the pin.
+  await using peer = await (flags.pin ? context.anyPeer('get') : context.readingPeer('get'))
   if (target !== 'place') {
     const content = peer.cat(ref, { signal, onProgress: output.progress })
     const size = await writeToStream(output, { path, target }, content)
@@ -96,12 +110,18 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
       output.say('the data fetched so far is kept; run the same command to resume')
   })
   await reportGot(output, got, { suggestsSince: flags.since === undefined })
+  if (got.pinned === false)
+    output.say(
+      `this copy is not announced; to keep it and offer it to others, run '${commands.pinAdd(ref)}', or repeat with --pin`,
+    )
 }
 
 function writeOptionsOf(flags: Record<string, unknown>) {
   return {
     overwrite: flags.overwrite === true,
     ...(flags.public === true && { public: true }),
+    ...(flags.pin === true && { pin: true }),
+    ...(flags.reference === true && { reference: true }),
     ...(flags.delete === true && { delete: true }),
     ...(flags.since !== undefined && { since: flags.since as string }),
     preserveMode: flags.preserveMode === true,

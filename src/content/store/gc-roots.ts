@@ -16,6 +16,7 @@ import { type ExistingRoot, isNamedRoot, keepsContent, logEventsOf, requirePermi
 import { encodePin, firstPinKey, keyOf, kinds, namedRootPrefix, type Pin, parsePin } from './gc-root-rows.ts'
 import { laterExpiry, PinExpiries } from './pin-expiries.ts'
 import { PinLabels } from './pin-labels.ts'
+import { PinPaths } from './pin-paths.ts'
 import { CatalogTable } from './table.ts'
 
 /** A pin or a named root, as garbage collection sees it. */
@@ -36,6 +37,7 @@ const namingMs = 60_000
 export class GcRoots extends NamedRoots {
   readonly log: CopyLog
   readonly expiries: PinExpiries
+  readonly paths: PinPaths
   readonly #catalog: Catalog
   readonly #clock: Clock
   /** Pins removed since the store was opened. */
@@ -55,6 +57,7 @@ export class GcRoots extends NamedRoots {
     this.#clock = deps.clock
     this.#labels = new PinLabels(new CatalogTable(deps.catalog, 'pin-labels'))
     this.expiries = new PinExpiries(new CatalogTable(deps.catalog, 'pin-expiries'))
+    this.paths = new PinPaths(new CatalogTable(deps.catalog, 'pin-paths'), (cid) => this.get(cid) !== undefined)
     this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock, deps.log)
   }
 
@@ -113,10 +116,11 @@ export class GcRoots extends NamedRoots {
     }
   }
 
-  /** All pins and named roots. */
+  /** All pins, named roots, and blocks that lead to pins. */
   *all(): Generator<Root> {
     for (const { key, value } of this.#catalog.pins.getRange({ snapshot: false }))
       yield { ...parsePin(value), isNamed: key[0] === namedRootPrefix }
+    for (const cid of this.paths.all()) yield { cid, recursive: false, isNamed: true }
   }
 
   /**
@@ -206,7 +210,7 @@ export class GcRoots extends NamedRoots {
     void pins.put(keyOf(name), encodePin(root, kind, this.#clock.nowMs()))
   }
 
-  /** Within a transaction: updates the label and the expiry of a pin. Returns false if the edit leaves the pin alone. */
+  /** Within a transaction: updates the label, expiry and paths of a pin. Returns false if the edit leaves the pin alone. */
   #applyToPin(cid: CID, { root, label, isForNames, expiry, ifExpiresMs }: RootEdit): boolean {
     const pin = this.get(cid)
     const before = { pin, expiry: pin && this.expiries.of(cid) }
@@ -220,7 +224,8 @@ export class GcRoots extends NamedRoots {
 
     if (ifExpiresMs !== undefined && before.expiry?.atMs !== ifExpiresMs) return false
 
-    // Both end with their pin.
+    // All of them end with their pin.
+    if (root === undefined) this.paths.release(cid)
     if (root === undefined || label !== undefined) this.#labels.set(cid, root && label)
     if (expiry || before.expiry) this.expiries.set(cid, root && laterExpiry(before, expiry))
     return true

@@ -44,9 +44,9 @@ const wholeKeyspace = ''
 export interface Announcer {
   /**
    * Queues a root to be announced once there are servers. It is durable only with a later commit, so call this again
-   * after a restart.
+   * after a restart. With `isSingleBlock`, nothing below it is announced.
    */
-  announce(cid: CID, options?: Abortable): Promise<void>
+  announce(cid: CID, options?: Abortable & { isSingleBlock?: boolean }): Promise<void>
   /** Stops announcing a root. Resolves when that is durable. */
   withdraw(cid: CID, options?: Abortable): Promise<void>
   /**
@@ -117,9 +117,9 @@ export async function openAnnouncer(ports: AnnouncerDeps, options: AnnouncerOpti
       // Roots stored by the first potluck version have a due time of 0.
       return dueMs ? Math.max(0, nowMs - dueMs) : 0
     },
-    async announce(cid, { signal } = {}) {
+    async announce(cid, { signal, isSingleBlock } = {}) {
       signal?.throwIfAborted()
-      const isListed = options.listsRawRoots || mayHaveChildren(cid)
+      const isListed = !isSingleBlock && (options.listsRawRoots || mayHaveChildren(cid))
       await Promise.all([isListed && inner?.nodes.addRoot(cid), ...keysOf(cid).map((key) => intake.add(key))])
     },
     withdraw,

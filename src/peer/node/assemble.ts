@@ -36,7 +36,7 @@ import { providing, announced as withAnnouncements } from './roots.ts'
 import { type StoragePorts, type Vault, type VaultDeps, VaultOpener } from './vault.ts'
 
 /** The store's own pins and their labels. */
-export type LocalPins = Pick<GcRoots, 'get' | 'labelOf' | 'withLabel'>
+export type LocalPins = Pick<GcRoots, 'get' | 'labelOf' | 'withLabel' | 'names' | 'kept' | 'paths'>
 
 export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   dht: Dht

@@ -18,6 +18,7 @@ import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
 import type { ClusterComponents, ClusterPorts } from './cluster.ts'
 import type { LinkBlocks } from './link-blocks.ts'
+import { type PinsWithPaths, withPaths } from './path-announcing.ts'
 import type { PublicPins } from './public-pins.ts'
 
 /** The part of `Ports` (assemble.ts) that is used here. */
@@ -25,6 +26,7 @@ interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'sig
   dht: Dht
   store: PinsDeps['store']
   roots: Pick<Roots, 'has'>
+  localPins?: PinsWithPaths
   tables: { announcements: Table; ipns: Table }
   linksOf: LinksOf
   hubs?: HubIndex
@@ -107,10 +109,11 @@ export async function openFetching(
 }
 
 export async function openPublishing(
-  { dht, network, store, roots, tables, signer, clock, random, log, publicPins, linkBlocks }: NetworkPorts,
+  ports: NetworkPorts,
   settings: NetworkSettings,
   membership: Membership,
 ): Promise<{ announcer: Announcer; ipns: Ipns; workers: Worker[] }> {
+  const { dht, network, store, roots, localPins, tables, signer, clock, random, log, publicPins, linkBlocks } = ports
   const common = { dht, signer, self: signer.self, clock, random, log }
   const isPinned = settings.private ? undefined : (root: CID) => roots.has(root)
   const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath, isPinned })
@@ -125,7 +128,8 @@ export async function openPublishing(
   const inner = settings.private ? undefined : { childrenOf, scope: settings.provide ?? 'files' }
   const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster }, { inner })
   const withoutLinks = linkBlocks?.guard(baseAnnouncer) ?? baseAnnouncer
-  const announcer = publicPins?.guard(withoutLinks) ?? withoutLinks
+  const guarded = publicPins?.guard(withoutLinks) ?? withoutLinks
+  const announcer = localPins && !settings.private ? withPaths(guarded, localPins) : guarded
 
   const workers = [...announcer.workers, ipns.announcer]
   // Pins are not the only roots, so any root counts as kept until its block has been collected.

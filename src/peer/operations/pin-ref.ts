@@ -1,11 +1,12 @@
 // `pin add`: fetches the content of a REF, pins it, and waits for the copies that were asked for.
 import type { CID } from 'multiformats/cid'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
-import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { LinksOf } from '../../core/ports.ts'
-import { defaultLabelOf, requireValidPinRequest } from '../ground/pins/pin-request.ts'
+import { defaultLabelOf, type ResolvedListener, requireValidPinRequest } from '../ground/pins/pin-request.ts'
+import { keepParents, resolveWithParents } from '../ground/pins/pinned-path.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { waitForCopies } from '../ground/pins/wait-for-copies.ts'
+import type { Content } from '../ground/reading/content.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { withFetchLimit } from '../ground/reading/size-limit.ts'
 import { type PublicReadingDeps, readAsAsked, type Work } from '../public/outside/public-reading.ts'
@@ -15,7 +16,22 @@ interface Pinned {
   info: PinInfo
 }
 
-export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinOptions & KeyOptions): Promise<PinInfo> {
+export interface OpenedRef {
+  ref: string
+  content: Content
+  resolved: Parameters<Work<unknown>>[1]
+  signal: AbortSignal
+}
+
+interface FetchOptions extends KeyOptions, ResolvedListener {
+  /** Blocks from outside do not replace references to the user's files. */
+  keepsReferences?: boolean | undefined
+}
+
+type PinRefOptions = PinOptions & FetchOptions
+type PinStep<T> = (cid: CID, signal: AbortSignal) => Promise<T>
+
+export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinRefOptions): Promise<PinInfo> {
   const { state } = deps
   const pinning = state.pinning()
   requireValidPinRequest(pinning, options)
@@ -41,50 +57,70 @@ export async function pinRef(deps: PublicReadingDeps, ref: string, options: PinO
  * Fetches the content of a REF for a pin, and runs `pin` while all its blocks are stored here and leased. For plain
  * content, `pinWithoutFetch` is tried first.
  */
-export async function whileFetched<T>(
+export function whileFetched<T>(
   deps: PublicReadingDeps,
   ref: string,
-  options: PinOptions & KeyOptions,
-  pin: (cid: CID, signal: AbortSignal) => Promise<T>,
-  pinWithoutFetch?: (cid: CID, signal: AbortSignal) => Promise<T | undefined>,
+  options: PinRefOptions,
+  pin: PinStep<T>,
+  pinWithoutFetch?: PinStep<T | undefined>,
 ): Promise<T> {
-  const { ports, state, reading } = deps
+  return readAsAsked(deps, ref, 'pin add', withFetchLimit(options), (content, resolved, signal) =>
+    fetchAndPin(deps, { ref, content, resolved, signal }, options, pin, pinWithoutFetch),
+  )
+}
+
+/** `whileFetched` for a REF that is being read. It also keeps the names and the path that have led to the content. */
+export async function fetchAndPin<T>(
+  deps: PublicReadingDeps,
+  opened: OpenedRef,
+  options: FetchOptions,
+  pin: PinStep<T>,
+  pinWithoutFetch?: PinStep<T | undefined>,
+): Promise<T> {
+  const { content, resolved, signal } = opened
+  const { state } = deps
+
+  await options.onResolved?.({ root: resolved.root })
+  const target = await resolveWithParents(content, resolved, { signal })
+  await options.onResolved?.({ root: resolved.root, cid: target.cid })
+
+  const isPlain = !resolved.isOutside && !resolved.space
+  const stored = isPlain ? await pinWithoutFetch?.(target.cid, signal) : undefined
+  const pinned = stored ?? (await pinFetched(deps, { ...opened, cid: target.cid }, options, pin))
+
+  const pinning = state.pinning()
+  if (state.config().network === 'open') await keepParents(pinning, target, { signal })
+  await pinning.components?.ipns.keep(resolved.ipnsNames ?? [], target.cid, { signal })
+  return pinned
+}
+
+async function pinFetched<T>(
+  { ports, state, reading }: PublicReadingDeps,
+  { ref, content, resolved, cid, signal }: OpenedRef & { cid: CID },
+  options: FetchOptions,
+  pin: PinStep<T>,
+): Promise<T> {
   const { store } = ports
   const { loose } = store
-  const pinning = state.pinning()
+
+  if (resolved.isOutside) {
+    const { fetchAndCopyIn } = await import('../public/outside/outside.ts')
+    using lease = store.lease(`pin add ${ref}`)
+    await fetchAndCopyIn(content, cid, { store, lease, keepsReferences: options.keepsReferences, signal })
+    return await pin(cid, signal)
+  }
 
   // Refuse a link into a private folder if it is in a block that a client stored here (`loose`), because fetching the
   // link would reveal its CID to other peers. Links in other blocks are not checked: fetched content may happen to
   // include a file that a private folder also has.
   const linksOf: LinksOf = (block) =>
     loose.keeps(block.cid.multihash.bytes) ? reading.linksFor(options)(block) : ports.linksOf(block)
+  const checksLinks = state.online() !== undefined && loose.keeps(cid.multihash.bytes)
 
-  const fetchAndPin = async (cid: CID, ...[content, resolved, signal]: Parameters<Work<T>>): Promise<T> => {
-    if (resolved.isOutside) {
-      const { fetchAndCopyIn } = await import('../public/outside/outside.ts')
-      using lease = store.lease(`pin add ${ref}`)
-      await fetchAndCopyIn(content, cid, { store, lease, signal })
-      return await pin(cid, signal)
-    }
+  // The shortcuts let the fetch skip DAGs that are known to be complete. They do not apply to private content,
+  // which is read through another view of the store.
+  using shortcuts = resolved.space ? undefined : store.whole.shortcuts({ isHeld: false })
+  await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
 
-    const pinned = resolved.space ? undefined : await pinWithoutFetch?.(cid, signal)
-    if (pinned) return pinned
-
-    const checksLinks = pinning.components !== undefined && loose.keeps(cid.multihash.bytes)
-
-    // The shortcuts let the fetch skip DAGs that are known to be complete. They do not apply to private content,
-    // which is read through another view of the store.
-    using shortcuts = resolved.space ? undefined : pinning.store.whole.shortcuts({ isHeld: false })
-    await content.fetchDag(cid, { signal, shortcuts, ...(checksLinks && { linksOf }) })
-
-    return await pin(cid, signal)
-  }
-
-  return await readAsAsked(deps, ref, 'pin add', withFetchLimit(options), async (content, resolved, signal) => {
-    const { cid } = await resolvePath(content, resolved, { signal })
-    const pinned = await fetchAndPin(cid, content, resolved, signal)
-
-    await pinning.components?.ipns.keep(resolved.ipnsNames ?? [], cid, { signal })
-    return pinned
-  })
+  return await pin(cid, signal)
 }

@@ -1,5 +1,6 @@
 // The options with which content is pinned, and their checks. A request is checked before any content is read or
 // fetched, so that a mistake costs nothing.
+import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import { option } from '../../../advice/option.ts'
 import type { AddOptions, PinningOptions } from '../../../api/content.ts'
@@ -17,6 +18,11 @@ import type { PinningDeps } from './pinning-deps.ts'
 
 /** `defaultLabel` applies if `label` is absent, and never replaces the label of an existing pin. */
 export type PinRequestOptions = PinningOptions & Pick<AddOptions, 'expiresWith'> & Pick<PinOptions, 'defaultLabel'>
+
+export interface ResolvedListener {
+  /** Awaited before blocks are fetched: once the REF's `root` is known, and again with the `cid` that its path leads to. */
+  onResolved?: ((resolved: { root: CID; cid?: CID }) => Promise<void>) | undefined
+}
 
 /** True if the request has options that need a cluster: copies, waiting, an expiry or offloading. */
 function hasClusterOptions({ copies, wait, expiresMs, offload = false }: PinRequestOptions): boolean {

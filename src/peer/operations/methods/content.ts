@@ -2,6 +2,7 @@
 // `reading.run` and `reading.stream` resolve a REF (a CID, a name or a path in a folder), and give their callback a
 // reader for its blocks. In the resolved REF, `space` is the private folder that contains the content, if any.
 
+import { CID } from 'multiformats/cid'
 import { sinceWithTicket } from '../../../advice/tickets.ts'
 import type {
   Added,
@@ -21,9 +22,10 @@ import { exportCar } from '../../../content/files/read/car.ts'
 import { listDirectory } from '../../../content/files/read/list.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { pinConflictOf } from '../../../core/input/get-options.ts'
 import { isForGuest } from '../../../core/input/pasted-message.ts'
 import type { Passing } from '../../../core/ports.ts'
-import { fetchingAndWriting } from '../../../core/progress.ts'
+import { fetchingAndWriting, type Progress } from '../../../core/progress.ts'
 import { lastName } from '../../../core/ref.ts'
 import { attributesOfRef } from '../../ground/folders/ref-attributes.ts'
 import { oldVersionOf, type Source, writeContent } from '../../ground/reading/content.ts'
@@ -31,11 +33,12 @@ import type { KeyOptions, Reading } from '../../ground/reading/reading.ts'
 import { withFetchLimit } from '../../ground/reading/size-limit.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
-import { readAsAsked } from '../../public/outside/public-reading.ts'
+import { readAsAsked, type Work } from '../../public/outside/public-reading.ts'
 import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
 import { diffRefs, resolveOlder } from '../diff.ts'
 import { collectGarbage } from '../gc.ts'
+import { pinWritten, requireNoPrivateFolder } from '../get-pinned.ts'
 import { importContent } from '../import-car.ts'
 import { stat } from '../stat.ts'
 
@@ -108,9 +111,13 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
   const { ports, state, reading, tickets } = deps
   const { since } = given
   const { store, environment, clock, random } = ports
-  const requirePlace = (path: string): Promise<void> =>
-    requireNoMount({ store, environment }, path, 'write it elsewhere and copy it in')
+  const requirePlace = async (path: string): Promise<void> => {
+    await requireNoMount({ store, environment }, path, 'write it elsewhere and copy it in')
+    if (given.pin) await requireNoPrivateFolder(store, path)
+  }
 
+  const pinConflict = pinConflictOf(ref, given)
+  if (pinConflict) throw new NodeError('REQUEST_INVALID', pinConflict)
   if (since !== undefined) requireUpdate(ref, given)
 
   // A ticket gives access to a link of another person's potluck, and is fetched from there.
@@ -119,7 +126,7 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
   const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
   const table = store.table('written')
 
-  return await readAsAsked(deps, ref, 'get', options, async (content, resolved, signal) => {
+  const write: Work<Got> = async (content, resolved, signal) => {
     const keepsAttributes = options.preserveMode || options.preserveMtime
     const folders = keepsAttributes ? state.online()?.folders : undefined
     const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
@@ -140,6 +147,36 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
       const before = await oldVersionOf(oldContent, oldRef, signal)
       return await writeContent(content, resolved, writeDeps, { ...writeOptions, before })
     })
+  }
+
+  return given.pin ? await writeAndPin(deps, ref, options, write) : await writeOnly(deps, ref, options, write)
+}
+
+/** Announces nothing, because that would tell strangers what was read. */
+function writeOnly(deps: Deps, ref: string, options: GetOptions, write: Work<Got>): Promise<Got> {
+  const { pins } = deps.ports.store
+
+  return readAsAsked(deps, ref, 'get', options, async (content, resolved, signal) => {
+    const got = await write(content, resolved, signal)
+    if (deps.state.config().network !== 'open') return got
+
+    const isPinned = [resolved.root, CID.parse(got.cid)].some((cid) => pins.get(cid))
+    return isPinned ? got : { ...got, pinned: false }
+  })
+}
+
+function writeAndPin(deps: Deps, ref: string, options: GetOptions, write: Work<Got>): Promise<Got> {
+  // The pin's fetch counts the written blocks again, which must neither be shown nor count against `maxSize`.
+  let isWritten = false
+  const onProgress = (progress: Progress): void => {
+    if (!isWritten) options.onProgress?.(progress)
+  }
+
+  // As a 'pin add', the read refuses the content of private folders.
+  return readAsAsked(deps, ref, 'pin add', { ...options, onProgress }, async (content, resolved, signal) => {
+    const got = await write(content, resolved, signal)
+    isWritten = true
+    return await pinWritten(deps, { ref, content, resolved, signal }, got, options)
   })
 }
 

@@ -78,17 +78,25 @@ export async function openOrigins(deps: OutsideDeps, origins: PeerInfo[]): Promi
   return outsideOver(deps, { store, unfinished, exchange, hints: origins }, scope.move())
 }
 
+interface CopyOptions extends Abortable {
+  store: Pick<BlockStore, 'writer' | 'isReference'>
+  lease: Lease
+  /** A block that is stored as a reference to a user's file stays one. */
+  keepsReferences?: boolean | undefined
+}
+
 /** Fetches a whole DAG, and only then copies it into the member's store, where `lease` protects it. */
 export async function fetchAndCopyIn(
   outside: Content,
   root: CID,
-  { store, lease, signal }: Abortable & { store: Pick<BlockStore, 'writer'>; lease: Lease },
+  { store, lease, keepsReferences, signal }: CopyOptions,
 ): Promise<void> {
   await outside.fetchDag(root, { signal })
 
   await using writer = store.writer(lease)
   for await (const block of walkDag(outside, [root], { signal })) {
-    if (!inlineBytes(block.cid)) await writer.put(block, { signal })
+    const isReferenced = keepsReferences && store.isReference?.(block.cid) && writer.touch(block.cid)
+    if (!isReferenced && !inlineBytes(block.cid)) await writer.put(block, { signal })
   }
   await writer.flush({ signal })
 }
