@@ -129,6 +129,8 @@ export interface LeaseOptions {
   isHeld?: boolean
   /** The blocks are pinned or published as soon as they are written, so `takeFresh` may vouch for them. */
   isHeldNext?: boolean
+  /** The blocks are going to be pinned, so an open peer's capacity limits them. Default: `isHeldNext`. */
+  isForPin?: boolean
   /**
    * For content that is only read. The lease protects nothing, and its writers store blocks only while the cache has
    * room, so a block that was put may be absent afterwards.

@@ -22,6 +22,9 @@ export type StoreErrorCode =
 
 export class StoreError extends CodedError<StoreErrorCode> {}
 
+/** STORE_FULL because of the limit on pins (pin-quota.ts), and not because of the disk. */
+export class OverCapacityError extends StoreError {}
+
 /** True if a block is missing or no longer matches its hash, so that it should be fetched from elsewhere. */
 export function isUnreadable(error: unknown): boolean {
   return ['NOT_FOUND', 'CORRUPT', 'REFERENCE_CHANGED'].includes(codeOf(error) ?? '')

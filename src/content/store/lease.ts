@@ -12,6 +12,7 @@ export class StoreLease implements Lease {
   readonly generation: number
   readonly isHeld: boolean
   readonly isHeldNext: boolean
+  readonly isForPin: boolean
   readonly isCache: boolean
   readonly isLasting: boolean
   readonly isUnpinned: boolean
@@ -20,13 +21,21 @@ export class StoreLease implements Lease {
 
   constructor(
     reason: string,
-    { isHeld = false, isHeldNext = false, isCache = false, isLasting = false, isUnpinned = false }: LeaseOptions,
+    {
+      isHeld = false,
+      isHeldNext = false,
+      isForPin = isHeldNext,
+      isCache = false,
+      isLasting = false,
+      isUnpinned = false,
+    }: LeaseOptions,
     { generation, end }: { generation: number; end: (lease: StoreLease) => void },
   ) {
     this.reason = reason
     this.generation = generation
     this.isHeld = isHeld
     this.isHeldNext = isHeldNext
+    this.isForPin = isForPin
     this.isCache = isCache
     this.isLasting = isLasting
     this.isUnpinned = isUnpinned

@@ -19,6 +19,7 @@ import type { LeafMarks } from './leaf-marks.ts'
 import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
 import { markAll, measureUnpinned } from './mark-only.ts'
 import type { MarkPhase } from './mark-phase.ts'
+import { PinQuota } from './pin-quota.ts'
 import { tidyClones } from './tidy-clones.ts'
 import { adoptOrphans } from './verify.ts'
 import type { WholeDags } from './whole-dags.ts'
@@ -139,6 +140,10 @@ export class StoreMaintenance {
     const isReachedByRoot = this.#cachedMarking.marking.isMarked(key)
     // Ask `loose` again, because the block may have been put again while the roots were walked.
     return !isReachedByRoot && this.#store.loose.isDeleted(key)
+  }
+
+  openQuota(): PinQuota {
+    return new PinQuota({ ...this.#collectDeps(), closing: this.#deps.closing })
   }
 
   unpinned(pinned: AsyncIterable<CID>, options: Abortable): Promise<LooseSize> {

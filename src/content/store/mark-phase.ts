@@ -32,6 +32,8 @@ export interface MarkPhaseDeps {
   aliases?: Pick<Aliases, 'get'>
   /** True if a node shows that its child has no links, although the child's codec allows them. May throw. */
   isChunkOf?: ((parent: Block, child: CID) => boolean) | undefined
+  /** Called once for each block that is marked. */
+  onMarked?: (key: Uint8Array) => void
 }
 
 /** A block to visit, and the node that links to it. */
@@ -121,6 +123,9 @@ export class MarkPhase {
   }
 
   #markKey(key: Uint8Array, isHeld: boolean): void {
+    const { onMarked } = this.#deps
+    if (onMarked && !this.isMarked(key)) onMarked(key)
+
     if (isHeld) this.#held.add(key)
     else if (!this.#held.has(key)) this.#notHeld.add(key)
   }

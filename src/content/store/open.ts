@@ -58,6 +58,7 @@ import { storeLimits, storeTimes } from './limits.ts'
 import { LooseBlocks, type LooseSize } from './loose-blocks.ts'
 import { StoreMaintenance } from './maintenance.ts'
 import { PassingReader } from './passing.ts'
+import type { PinQuota } from './pin-quota.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
 import { StoredReads } from './stored-reads.ts'
@@ -129,6 +130,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   /** Keeps unpinned writes and unfinished fetches for a while. */
   readonly grace: Grace
   readonly room: GraceRoom
+  readonly quota: PinQuota
   /** Maps encrypted blocks to the local plaintext from which they can be recreated. */
   readonly aliases: Aliases
   readonly disks: Disks
@@ -226,6 +228,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       closing: this.#closing.signal,
       log,
     })
+    this.quota = this.#maintenance.openQuota()
   }
 
   has(cid: CID): boolean {
@@ -368,6 +371,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       leased,
       fresh: leased.isHeldNext ? this.#fresh : undefined,
       grace: leased.isUnpinned ? this.grace : undefined,
+      allowance: leased.isForPin ? this.quota.allowanceOf(leased) : undefined,
       room: leased.isCache ? undefined : this.room,
       log: this.#log,
       onCloned: () => this.#maintenance.tidySoon(),

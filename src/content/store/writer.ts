@@ -37,6 +37,7 @@ import { leafCodecOf } from './leaf-marks.ts'
 import { storeLimits } from './limits.ts'
 import { uses } from './locations.ts'
 import { applyPendingBlock, type PendingBlock } from './pending-block.ts'
+import type { Allowance } from './pin-quota.ts'
 import type { StoreReferences } from './references.ts'
 import { packsOf } from './rewrite.ts'
 import { type Batch, clonesOf, Queue, smallLeavesOf } from './write-queue.ts'
@@ -59,6 +60,7 @@ export interface WriterDeps {
   /** Set if the written and touched blocks get a grace period. */
   grace?: Pick<Grace, 'noteWritten'> | undefined
   room?: Pick<GraceRoom, 'beforeWrite' | 'noteDiskFull'> | undefined
+  allowance?: Allowance | undefined
   /** Called when blocks may have moved from an older clone to a new one. */
   onCloned?: () => void
 }
@@ -74,6 +76,7 @@ export class StoreWriter implements BlockWriter {
   readonly #fresh: WriterDeps['fresh']
   readonly #grace: WriterDeps['grace']
   readonly #room: WriterDeps['room']
+  readonly #allowance: Allowance | undefined
   readonly #onCloned: (() => void) | undefined
 
   /** Files that have changed since their earlier locations were recorded. */
@@ -103,7 +106,19 @@ export class StoreWriter implements BlockWriter {
   /** Resolves when a file write or a commit ends, which may make room for further blocks. */
   #progress = Promise.withResolvers<void>()
 
-  constructor({ catalog, files, reader, references, leased, fresh, grace, room, log, onCloned }: WriterDeps) {
+  constructor({
+    catalog,
+    files,
+    reader,
+    references,
+    leased,
+    fresh,
+    grace,
+    room,
+    allowance,
+    log,
+    onCloned,
+  }: WriterDeps) {
     this.#log = log
     this.#catalog = catalog
     this.#files = files
@@ -113,6 +128,7 @@ export class StoreWriter implements BlockWriter {
     this.#fresh = fresh
     this.#grace = grace
     this.#room = room
+    this.#allowance = allowance
     this.#onCloned = onCloned
   }
 
@@ -123,6 +139,8 @@ export class StoreWriter implements BlockWriter {
   async put(block: Block, options: Abortable = {}): Promise<void> {
     if (await this.#isAlreadyStored(block, options)) return
 
+    const measuring = this.#allowance?.beforeWrite(block)
+    if (measuring) await abortable(measuring, options.signal)
     const makingRoom = this.#room?.beforeWrite(block.bytes.byteLength)
     if (makingRoom) await abortable(makingRoom, options.signal)
     if (this.#isFull()) await this.#waitForRoom(options)
@@ -137,6 +155,7 @@ export class StoreWriter implements BlockWriter {
     this.#backlog.memoryBytes += sizeBytes
     this.#backlog.items++
     if (this.newBytes !== undefined) this.newBytes += sizeBytes
+    if (this.#allowance) this.#allowance.writtenBytes += sizeBytes
 
     // In a store with added disks, DAG nodes are marked to stay in the catalog instead of going into a pack or file.
     const isNode = this.#files.isSpread && staysInCatalog(block)

@@ -97,6 +97,8 @@ async function readConfig(
   if (logLevel) output.setLevel?.(logLevel)
 
   warnOfSettings(log, settings, flags)
+  // The merged settings cannot tell a capacity that the user has set from the default.
+  store.quota.capacity = flags.capacity ?? settings.capacity
   return mergeConfig(flags, withDiskDefaults(settings, store.disks))
 }
 

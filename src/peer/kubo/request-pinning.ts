@@ -21,13 +21,13 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
   refuseOnStorage(online)
 
   const root = CID.parse(request.pin.cid)
-  using lease = deps.store.lease(`pin request ${request.id}`)
+  using lease = deps.store.lease(`pin request ${request.id}`, { isForPin: true })
   await fetchRequested(deps, request, lease, signal)
 
   const pinningDeps = deps.pinning()
   const cluster = clusterPins(pinningDeps)
   if (!cluster) {
-    await deps.store.pins.keep(requestRootPrefix + request.id, root)
+    await deps.store.quota.admit(root, { signal }, () => deps.store.pins.keep(requestRootPrefix + request.id, root))
     return await online.components.announcer.announce(root)
   }
 

@@ -101,7 +101,7 @@ export function putBlocks(
   contents: AsyncIterable<Uint8Array>,
   { codec, hashCode, version, pin, isNode }: PutSettings,
 ): Promise<{ cid: CID; sizeBytes: number }[]> {
-  return withWriter(context, { isUnpinned: !pin }, async (writer, lease, signal) => {
+  return withWriter(context, { isForPin: pin, isUnpinned: !pin }, async (writer, lease, signal) => {
     const stored: { cid: CID; sizeBytes: number }[] = []
     for await (const bytes of contents) {
       const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)

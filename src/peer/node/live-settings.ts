@@ -46,6 +46,7 @@ export class LiveSettings {
     this.config = config
     this.#online = online
     this.#defaultCapacity = this.#capacityOfDisks()
+    deps.store.quota.isInForce = () => this.config.network === 'open'
   }
 
   /** Calls `apply` when this setting is changed. If it throws, the setting keeps its value. */
@@ -85,6 +86,7 @@ export class LiveSettings {
       await this.#online()?.change(config)
 
       this.config = config
+      if (key === 'capacity') this.#deps.store.quota.capacity = config.capacity
       this.changes.emit(config)
       this.#deps.observer?.wake()
     }

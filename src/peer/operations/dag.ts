@@ -176,7 +176,7 @@ export class Dag {
     const links = blocks.flatMap((block) => linksOf(block)).filter((link) => !given.has(link.toString()))
     const hasLinks = links.length > 0
 
-    using lease = store.lease('dag put')
+    using lease = store.lease('dag put', { isForPin: true })
     // The shortcuts let the fetch skip DAGs that recent fetches have found complete.
     using shortcuts = pinning().store.whole.shortcuts({ isHeld: false })
     if (hasLinks) {

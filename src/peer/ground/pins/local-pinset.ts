@@ -27,9 +27,11 @@ export class LocalPinset implements Pinset {
     this.#pinning = pinning
   }
 
-  async pin(cid: CID, request: PinRequestOptions, { writer, tag }: StoredDag): Promise<PinInfo> {
+  async pin(cid: CID, request: PinRequestOptions, { writer, signal, tag }: StoredDag): Promise<PinInfo> {
     const expiry = expiryOf(request)
-    await pinLocally(this.#pinning, cid, { writer, tag, expiry, ...labelsOf(request) })
+    await this.#pinning.store.quota.admit(cid, { writer, signal }, () =>
+      pinLocally(this.#pinning, cid, { writer, tag, expiry, ...labelsOf(request) }),
+    )
 
     const info = this.#infoOf(cid, undefined)
     const members = this.#pinning.components?.members

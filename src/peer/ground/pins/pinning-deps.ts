@@ -9,7 +9,7 @@ import type { Components } from '../../node/assemble.ts'
 import type { DamagedPins } from './damaged-pins.ts'
 
 export interface PinningDeps {
-  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole' | 'lease' | 'writer'>
+  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole' | 'lease' | 'writer' | 'quota'>
   sizes: DagSizes
   damagedPins: DamagedPins
   components: Components | undefined

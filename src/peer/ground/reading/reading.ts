@@ -222,7 +222,7 @@ export class Reading {
 
     const store = space?.store.readable ?? this.#store
     const isPassing = cacheOnlyReads.has(reason)
-    const lease = store.lease(`${reason} ${ref}`, { isCache: isPassing })
+    const lease = store.lease(`${reason} ${ref}`, { isCache: isPassing, isForPin: reason === 'pin add' })
     const deps = { store, online: this.#online(), offline, isPassing, fetcher: space?.fetcher }
     const content = contentOf(deps, { root, lease, signal, onProgress, patienceMs })
 

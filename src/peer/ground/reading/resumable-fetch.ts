@@ -1,6 +1,7 @@
 // Keeps what a user's fetch has brought if it is interrupted, and promises that only where it holds.
 import type { CID } from 'multiformats/cid'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { OverCapacityError } from '../../../content/store/errors.ts'
 import type { BlockStore, FetchReport, Lease, UnfinishedFetch } from '../../../core/ports.ts'
 import { counted, formatSize } from '../../../core/units.ts'
 import { ExchangeError } from '../../../network/exchange/errors.ts'
@@ -21,7 +22,7 @@ const interruptingCodes = new Set<string | undefined>(['STOPPING', 'TIMED_OUT', 
 
 /** `abortReason` is undefined unless the operation's signal has aborted. Pure. */
 export function outcomeOf(error: unknown, abortReason: unknown): Outcome {
-  if (codeOf(error) === 'DAG_TOO_LARGE') return 'canceled'
+  if (codeOf(error) === 'DAG_TOO_LARGE' || error instanceof OverCapacityError) return 'canceled'
   if (abortReason === undefined) return 'interrupted'
 
   const isTimeout = abortReason instanceof Error && abortReason.name === 'TimeoutError'

@@ -35,6 +35,8 @@ export interface OnlineFacts extends NetworkFacts {
   absentHubs?: readonly string[]
 }
 
+export type QuotaFacts = { limitBytes: number; pinnedBytes: number } | 'unlimited'
+
 export interface Facts {
   home: string
   disk: DiskSpace
@@ -42,6 +44,8 @@ export interface Facts {
   added?: DiskSpace | undefined
   storeBytes: number
   capacity: number
+  /** Set for an open peer. */
+  quota?: QuotaFacts | undefined
   problems: readonly Problem[]
   online: OnlineFacts | undefined
 }
@@ -187,7 +191,19 @@ export function membersCheck({
   return passedCheck('members', `${summary}: ${names.join(', ')}${more}${hint}`)
 }
 
-export function capacityCheck({ disk, added, storeBytes, capacity, online }: Facts): CheckResult {
+function quotaCheck(quota: QuotaFacts): CheckResult {
+  if (quota === 'unlimited') return passedCheck('capacity', 'only the disk limits the pins of this open peer')
+
+  const { pinnedBytes, limitBytes } = quota
+  const message = `pins take ${formatSize(pinnedBytes)} of the capacity of ${givenSize(limitBytes)}`
+  if (pinnedBytes <= limitBytes) return passedCheck('capacity', message)
+
+  const mend = `remove a pin, or run '${commands.configCapacity('SIZE')}'`
+  return failedCheck('capacity', `${message}; they all stay, but new content cannot be pinned`, mend)
+}
+
+export function capacityCheck({ disk, added, storeBytes, capacity, quota, online }: Facts): CheckResult {
+  if (quota) return quotaCheck(quota)
   if (online && !online.replicas) return passedCheck('capacity', 'this machine offers no space to a cluster')
 
   const heldBytes = online?.replicas?.heldBytes ?? 0

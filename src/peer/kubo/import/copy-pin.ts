@@ -36,7 +36,7 @@ export class PinCopier {
     const request = { ...replication, defaultLabel: label }
     const root = CID.parse(cid)
 
-    using lease = store.lease('import')
+    using lease = store.lease('import', { isForPin: true })
     await using writer = store.writer(lease)
     const { blocks, sizeBytes: dagBytes } = await this.#readDag(root, writer, signal)
 

@@ -41,7 +41,7 @@ export class EditRun implements AsyncDisposable {
   constructor(deps: EditRunDeps, options: EditOptions) {
     this.#deps = deps
     this.#options = withFetchLimit(withFetchLimit(options), 'reading')
-    this.#lease = this.#resources.use(deps.readable.lease('dir edit'))
+    this.#lease = this.#resources.use(deps.readable.lease('dir edit', { isForPin: true }))
     this.#writer = this.#resources.use(deps.readable.writer(this.#lease))
   }
 
