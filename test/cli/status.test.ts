@@ -58,3 +58,11 @@ test('only on a terminal, status adds what the machine holds in all, also in the
   assert.equal(shortText(status), shortText(online))
   assert.equal(shortText(online, { isTerminal: true }), shortText(online))
 })
+
+test('an open peer shows its pins, its peers and what it has served', () => {
+  const open: Status = { ...offline, running: true, network: 'open', name: 'desk', connections: 2, bytesSent: 3_072 }
+  assert.deepEqual(shortText(open).split('\n').slice(0, 2), [
+    'desk is in the open network, and offers 1 pin to anybody; it has stored 2.0 KiB',
+    '2 peers connected, 3.0 KiB served since the start',
+  ])
+})

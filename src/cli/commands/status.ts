@@ -98,7 +98,7 @@ export function shortText(status: Status, { isTerminal = false } = {}): string {
 
   if (status.leaving) lines.push(`this machine is leaving the cluster; '${commands.leave()}' finishes that`)
   if (members > 0) lines.push(machinesLine(status))
-  lines.push(storageLine(status))
+  lines.push(...(status.network === 'open' ? openPeerLines(status) : [storageLine(status)]))
   if (isTerminal) lines.push(...storageNotes(status))
   lines.push(...backlogLines(status), ...lockedLines(status.locked), ...mounts)
   if (status.publicGateway) lines.push(`the public gateway is at ${status.publicGateway}`)
@@ -122,6 +122,13 @@ function machinesLine(status: Status): string {
 function storageLine({ name, replicas, store }: Status): string {
   if (!replicas) return `${name} has stored ${formatSize(store.bytes)}`
   return `${name} keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it offers`
+}
+
+function openPeerLines({ name = 'this peer', store, connections = 0, bytesSent = 0 }: Status): string[] {
+  return [
+    `${name} is in the open network, and offers ${counted(store.pins, 'pin')} to anybody; it has stored ${formatSize(store.bytes)}`,
+    `${counted(connections, 'peer')} connected, ${formatSize(bytesSent)} served since the start`,
+  ]
 }
 
 const notRunning = `no peer is running: start one with '${commands.start()}'`
@@ -216,7 +223,7 @@ function longText(status: Status): string {
 
   lines.push(
     ...networkLines(status),
-    `cluster: ${status.membership}; ${counted(status.records ?? 0, 'record')} here, ${status.hints} kept for others, ${counted(status.partitionsToHandOver ?? 0, 'partition')} to hand over`,
+    ...(status.network === 'open' ? openPeerLines(status) : [clusterLine(status)]),
     ...(status.troubles ?? []),
     ...offSiteLines({ offSite: status.offSite }, Number.POSITIVE_INFINITY),
     ...(status.notices ?? []),
@@ -233,6 +240,10 @@ function longText(status: Status): string {
   }
 
   return lines.join('\n')
+}
+
+function clusterLine({ membership, records = 0, hints, partitionsToHandOver = 0 }: Status): string {
+  return `cluster: ${membership}; ${counted(records, 'record')} here, ${hints} kept for others, ${counted(partitionsToHandOver, 'partition')} to hand over`
 }
 
 function networkLines(status: Status): string[] {

@@ -95,7 +95,7 @@ async function onlineStatus(
 
     ...networkOf(online, connected),
 
-    membership: missingAdmission(components)?.what ?? components.members.status(),
+    membership: membershipOf(online),
     problems: problems.map(infoOf),
     // The problems again, as sentences, without the one that the verdict states.
     troubles: troubles.map(sentenceOfTrouble),
@@ -122,6 +122,11 @@ async function onlineStatus(
     workers: workerStatuses(online),
     uptimeSeconds: Math.round(uptimeMs / 1000),
   }
+}
+
+function membershipOf({ host, components }: Online): string {
+  if (host.secrets() === undefined) return 'this peer is in the open network, which has no members'
+  return missingAdmission(components)?.what ?? components.members.status()
 }
 
 function changeoverNotices({ components, machines }: Online, awaited: readonly PeerId[]): Trouble[] {
