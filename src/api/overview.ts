@@ -55,7 +55,7 @@ const contentRow = object({
   size: nullable(count(), 'bytes of its blocks; for a local pin, what its root declares, or null'),
   copies: count('requested copies'),
   held: count('confirmed copies'),
-  state: word(['held', 'copying', 'waiting', 'incomplete'], 'as in `pin ls`'),
+  state: word(['held', 'copying', 'waiting', 'incomplete', 'fetching', 'failed'], 'as in `pin ls`'),
   why: optional(text()),
   public: flag('true if the pin is published, or this peer is in the open network'),
 })

@@ -84,7 +84,9 @@ export const replication = object({
 export type Replication = TypeOf<typeof replication>
 
 export const pin = object({
-  cid: text(),
+  cid: text('for an unfinished pin whose CID is not known yet: its REF'),
+  ref: optional(text('present only for an unfinished pin: what `background` was asked to pin')),
+  fetched: optional(count('for an unfinished pin: the bytes that are here')),
   alsoAs: optional(text('the other version of the CID, if that is pinned too, or stays pinned after a removal')),
   label: optional(text('display name; not necessarily unique')),
   forNames: optional(flag('only names keep it, so it ends when they change')),
@@ -100,12 +102,15 @@ export const pin = object({
   tolerates,
   open: optional(count('for a shared folder: machines that have it open and are not among the holders')),
   state: word(
-    ['held', 'copying', 'waiting', 'incomplete'],
-    'copying: replication in progress; waiting: blocked, see `why`; incomplete: a local pin with missing blocks',
+    ['held', 'copying', 'waiting', 'incomplete', 'fetching', 'failed'],
+    'copying: replication in progress; waiting: blocked, see `why`; incomplete: a local pin with missing blocks; fetching, failed: an unfinished pin that is tried again, or was given up',
   ),
   why: optional(text()),
   cause: optional(cause),
-  size: nullable(count(), 'total bytes of its distinct blocks; null for a local pin'),
+  size: nullable(
+    count(),
+    'total bytes of its distinct blocks; for a local or unfinished pin, what its root declares in `pinList`, and otherwise null',
+  ),
   places: list(place, 'assigned and current holders'),
   bytesToGo: count('bytes that members still have to fetch'),
   bytesPerSecond: number('current replication rate'),
@@ -199,7 +204,11 @@ export const pinOperations = {
     summary: 'Fetch and pin content',
     allows: 'write',
     positional: byRef,
-    options: { ...pinning, ...fromPublic },
+    options: {
+      ...pinning,
+      ...fromPublic,
+      background: optional(flag('return at once, and keep trying, also after a restart; `pinList` shows the progress')),
+    },
     result: pin,
   }),
   pinSet: operation({
@@ -218,7 +227,7 @@ export const pinOperations = {
   }),
   pinRemove: operation({
     path: 'pin/rm',
-    summary: 'Unpin content on all members; it can be restored for up to 7 days',
+    summary: 'Unpin content on all members; it can be restored for up to 7 days. Cancels an unfinished pin',
     allows: 'write',
     positional: byRef,
     options: {
@@ -237,7 +246,7 @@ export const pinOperations = {
   /** Throws PINS_UNREACHED after the last result if the list may be incomplete. */
   pinList: operation({
     path: 'pin/ls',
-    summary: "List the cluster's pins and this peer's local pins",
+    summary: "List the cluster's pins and this peer's local and unfinished pins",
     allows: 'read',
     gives: 'many',
     options: {

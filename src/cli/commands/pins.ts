@@ -21,30 +21,42 @@ export const registerPins: Register = (parent) => {
     name: 'add',
     args: '<ref...>',
     summary: 'fetch content, announce it and replicate it in the cluster',
-    flags: [...pinFlags, publicFlag],
+    flags: [
+      ...pinFlags,
+      publicFlag,
+      ['--background', "return at once, and keep trying, also after a restart; see 'pin ls'"],
+    ],
     examples: [
       'potluck pin add bafy…',
       'potluck pin add bafy… --copies 3 --wait 2     return when two members hold it',
       'potluck pin add team/handbook --expires 30d',
+      'potluck pin add bafy… --background            wait for a peer that has it',
     ],
     async action(context, refs, flags) {
       const { output, signal } = context
-      const pinOptions = { ...pinOptionsOf(flags, output, refs.length), public: flags.public as true | undefined }
+      const pinOptions = {
+        ...pinOptionsOf(flags, output, refs.length),
+        public: flags.public as true | undefined,
+        background: flags.background as true | undefined,
+      }
 
       await using peer = await context.runningPeer()
       for (const ref of refs) {
         const pinned = await peer.pinAdd(ref, { ...pinOptions, signal, onProgress: output.progress })
-        const state = pinOptions.wait === undefined ? 'pinned' : copiesText(pinned)
-        await output.result(pinned, `${pinned.cid}  ${state}`)
+        const finished = pinOptions.wait === undefined ? 'pinned' : copiesText(pinned)
+        await output.result(pinned, `${oneLine(pinned.cid)}  ${pinOptions.background ? 'queued' : finished}`)
         if (pinned.note) output.say(pinned.note)
       }
+
+      if (pinOptions.background)
+        output.say(`'${commands.pinLs()}' shows the progress, and '${commands.pinRm()}' cancels`)
     },
   })
 
   define(pin, {
     name: 'rm',
     args: '<ref...>',
-    summary: "unpin content on all members; 'pin restore' can undo this for up to 7 days",
+    summary: "unpin content on all members, or cancel an unfinished pin; 'pin restore' can undo an unpin for 7 days",
     flags: [
       ['--now', 'skip the trash, so that gc can free the space; cannot be undone'],
       ['--force', 'unpin even if a name points to the content'],
@@ -59,10 +71,11 @@ export const registerPins: Register = (parent) => {
         const unpinned = await peer.pinRemove(ref, options)
         const isFinal = skipsTrash || unpinned.final
         const until = isFinal ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
-        await output.result(unpinned, `${oneLine(ref)}  no longer pinned${until}`, unpinned.cid)
+        const outcome = unpinned.ref === undefined ? `no longer pinned${until}` : 'canceled'
+        await output.result(unpinned, `${oneLine(ref)}  ${outcome}`, unpinned.cid)
         if (unpinned.note) output.say(unpinned.note)
         // Content that is also pinned under its other CID version is not released.
-        if (!unpinned.alsoAs) released.push(unpinned)
+        if (!unpinned.alsoAs && unpinned.ref === undefined) released.push(unpinned)
       }
 
       const isFreedSoon = skipsTrash || released.every(({ final }) => final)
@@ -161,7 +174,7 @@ const registerRestoreAndList: Register = (pin) => {
   define(pin, {
     name: 'ls',
     summary:
-      'list pins with date, origin and replica count (in a pipe: CID and label); without a running peer, local pins only',
+      'list pins with size, date, expiry and replicas or progress (in a pipe: CID and label); without a running peer, local pins only',
     flags: [['--removed', 'list removed and expired pins that can be restored'], partialFlag],
     examples: ['potluck pin ls', 'potluck --verbose pin ls     with CIDs', 'potluck pin ls --removed'],
     action: onReadingPeer('pin ls', async ({ peer, output, signal }, _, { removed = false, ...flags }) => {

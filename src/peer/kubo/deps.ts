@@ -1,8 +1,11 @@
 // What the operations behind Kubo's RPC and the Pinning Service API need from a peer.
 import type { Peer } from '../../api/operations.ts'
+import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
 import type { Operations } from '../ground/in-flight.ts'
+import type { PeerState } from '../ground/peer-state.ts'
+import type { ResolvedListener } from '../ground/pins/pin-request.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
 import type { PinReplacements } from '../ground/pins/replace/replacements.ts'
 import type { Reading } from '../ground/reading/reading.ts'
@@ -12,6 +15,8 @@ import type { IpnsKeys } from '../public/ipns/keys.ts'
 import type { Publishing } from '../public/publishing/publishing.ts'
 
 export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'gc' | 'connect' | 'pinList'> {
+  pinAdd(ref: string, options: PinOptions & ResolvedListener): Promise<PinInfo>
+  readonly follow: PeerState['follow']
   readonly settings: Config
   readonly reading: Reading
   readonly routing: RoutingIndex

@@ -15,7 +15,7 @@ export const rpcLimits = {
 } as const
 
 export const requestLimits = {
-  /** Pinning Service API requests that one machine stores. All are kept in memory. */
+  /** Pinning Service API requests and background pins that one machine stores. All are kept in memory. */
   requestsMax: 10_000,
   /**
    * The most API requests for one CID. The cluster limits how many requests can keep one pin, and each API request
@@ -27,9 +27,11 @@ export const requestLimits = {
   /** The stored error message of a failed attempt is cut to this length. */
   whyCharactersMax: 500,
   fetchesAtOnce: 4,
-  /** Attempts before a request fails. The waits between them add up to about half an hour. */
+  /** Attempts before a request of the API fails. The waits between them add up to about half an hour. */
   attemptsMax: 8,
   retry: { firstMs: 15_000, mostMs: 900_000 },
+  /** A new connection may be to a seeder, and shortens the pause of a background pin to this share. */
+  pauseShareOnConnect: 1 / 8,
   /** A listing reuses the status `pinned` for this long, instead of asking about every pin again. */
   verdictMs: 10_000,
 } as const

@@ -3,7 +3,10 @@
 //
 // A request starts as `queued`, and becomes `kept` once its content is pinned, or `failed`. Removing or replacing it
 // makes it `removed`. It is deleted once its content has been released.
+//
+// The pins of `pin add --background` (background-pins.ts) wait in the same queue, where the API does not show them.
 import * as commands from '../../advice/commands.ts'
+import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -12,17 +15,37 @@ import { requireKnownHash } from '../../core/block.ts'
 import type { Table } from '../../core/ports.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
 import { describeError, NodeError } from '../home/errors.ts'
+import {
+  backgroundPinOf,
+  isFinalCode,
+  keepInBackground,
+  refKey,
+  releaseUnfinished,
+  requestsNamed,
+  unfinishedInfo,
+  whyUnfinished,
+} from './background-pins.ts'
 import { type Caller, type RpcDeps, requestsTable } from './deps.ts'
 import { requestLimits, rpcLimits } from './limits.ts'
 import { type RpcContext, resolveIpfsPath } from './paths.ts'
 import { keepRequested, releaseRequested, verdictOfKept } from './request-pinning.ts'
-import { contentKey, type RequestedPin, type ServiceRequest, type Verdict } from './request-record.ts'
+import {
+  type BackgroundRequest,
+  contentKey,
+  isBackground,
+  type RequestedPin,
+  type ServiceRequest,
+  type StoredRequest,
+  type Verdict,
+} from './request-record.ts'
 
 export type RequestStatus = Verdict & { request: ServiceRequest }
 
-interface Entry {
-  request: ServiceRequest
-  /** The `contentKey` of the request's CID. */
+type Failure = ReturnType<typeof describeError>
+
+interface Entry<Request = StoredRequest> {
+  request: Request
+  /** The `contentKey` of the request's CID, or the `refKey` of a background pin. */
   readonly content: string
   /** The monotonic time of the next attempt. */
   dueMs: number
@@ -41,9 +64,12 @@ export class PinRequests {
   readonly #running = new Map<string, { stop: AbortController; done: Promise<void>; isFetch: boolean }>()
   /** Runs the changes of requests one at a time. */
   readonly #changes = new Turns()
+  /** For the background pins that pause, by request ID: when each is due if a peer connects. */
+  readonly #dueOnConnectMs = new Map<string, number>()
   #lastCreatedMs = 0
   #cancelTimer = (): void => {}
-  #isStopped = false
+  #unfollow = (): void => {}
+  #state: 'loaded' | 'started' | 'stopped' = 'loaded'
 
   constructor(deps: RpcDeps) {
     this.#deps = deps
@@ -51,9 +77,18 @@ export class PinRequests {
 
     const stored = Array.from(
       this.#table.range({}),
-      ([, row]) => JSON.parse(Buffer.from(row).toString()) as ServiceRequest,
+      ([, row]) => JSON.parse(Buffer.from(row).toString()) as StoredRequest,
     )
     for (const request of stored.sort((a, b) => a.createdMs - b.createdMs)) this.#remember(request)
+  }
+
+  start(): void {
+    if (this.#state !== 'loaded') return
+
+    this.#state = 'started'
+    this.#unfollow = this.#deps.peer.follow(({ host }) =>
+      host.network.onPeer(({ connected }) => connected && this.#hastenBackgroundPins()),
+    )
     this.#schedule()
   }
 
@@ -64,19 +99,15 @@ export class PinRequests {
   async add(context: RpcContext, pin: RequestedPin, replacedId?: string): Promise<RequestStatus> {
     requireKnownHash((await resolveIpfsPath(context, pin.cid)).root)
 
-    const { clock, random } = this.#deps
     return await this.#changes.run(async () => {
       const replacedRequest =
         replacedId === undefined ? undefined : this.#needVisibleEntry(context.caller, replacedId).request
-      this.#requireRoom(pin, replacedRequest)
+      this.#requireRoom(contentKey(pin.cid), replacedRequest)
       const request: ServiceRequest = {
-        id: Buffer.from(random.bytes(8)).toString('hex'),
+        ...this.#newRequest(),
         keyId: replacedRequest ? replacedRequest.keyId : context.caller.keyId,
         isRemote: context.caller.isRemote,
-        createdMs: Math.max(Math.round(clock.nowMs()), this.#lastCreatedMs + 1),
         pin,
-        stage: 'queued',
-        failures: 0,
       }
 
       const changed = [request]
@@ -85,6 +116,43 @@ export class PinRequests {
 
       return { request, status: 'queued' }
     })
+  }
+
+  /** Asking for a REF again replaces the options of its request, and tries at once. Throws as `backgroundPinOf` does. */
+  async addBackground(ref: string, options: PinOptions): Promise<PinInfo> {
+    const pin = await backgroundPinOf(this.#deps, ref, options)
+    const content = refKey(pin.ref)
+
+    return await this.#changes.run(async () => {
+      const earlier = this.#backgroundEntries().find((entry) => entry.content === content)?.request
+      if (!earlier) this.#requireRoom(content, undefined)
+
+      const continued = earlier && { id: earlier.id, createdMs: earlier.createdMs, fetched: earlier.fetched }
+      const request: BackgroundRequest = { ...this.#newRequest(), ...pin, ...continued }
+      await this.#write([request])
+      return this.#infoOf(request)
+    })
+  }
+
+  /** The background pins, oldest first. */
+  unfinished(): PinInfo[] {
+    return this.#backgroundEntries().map(({ request }) => this.#infoOf(request))
+  }
+
+  /** Cancels the background pins that a text names, and waits for their attempts, which may have just made the pin. */
+  async cancel(text: string): Promise<PinInfo[]> {
+    const canceled = await this.#changes.run(async () => {
+      const requests = this.#backgroundEntries().map(({ request }) => request)
+      const named = requestsNamed(requests, text)
+      if (named.length > 0) await this.#write(named.map((request) => ({ ...request, stage: 'removed', failures: 0 })))
+      return named
+    })
+
+    for (const request of canceled) {
+      await this.#running.get(request.id)?.done
+      await releaseUnfinished(this.#deps, request)
+    }
+    return canceled.map((request) => this.#infoOf(request))
   }
 
   /** Throws REF_NOT_FOUND. */
@@ -108,9 +176,9 @@ export class PinRequests {
     refuseOnStorage(this.#deps.needOnline())
 
     const found: RequestStatus[] = []
-    const entries = [...this.#entries.values()].filter(
-      ({ request, content }) => isVisible(request, caller) && matches(request, content),
-    )
+    const entries = [...this.#entries.values()]
+      .filter((entry) => isVisible(entry, caller))
+      .filter(({ request, content }) => matches(request, content))
 
     await eachOf(entries, rpcLimits.atOnce, async (entry) => {
       const { request, pinned } = entry
@@ -122,21 +190,35 @@ export class PinRequests {
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true
+    this.#state = 'stopped'
+    this.#unfollow()
     this.#cancelTimer()
     for (const { stop } of this.#running.values()) stop.abort(new NodeError('STOPPING', 'the peer is stopping'))
     await Promise.all(Array.from(this.#running.values(), ({ done }) => done))
   }
 
-  #needVisibleEntry(caller: Caller, id: string): Entry {
+  #newRequest(): Pick<StoredRequest, 'id' | 'createdMs' | 'stage' | 'failures'> {
+    const { clock, random } = this.#deps
+    const createdMs = Math.max(Math.round(clock.nowMs()), this.#lastCreatedMs + 1)
+    return { id: Buffer.from(random.bytes(8)).toString('hex'), createdMs, stage: 'queued', failures: 0 }
+  }
+
+  #backgroundEntries(): Entry<BackgroundRequest>[] {
+    return [...this.#entries.values()].filter(isUnfinishedPin)
+  }
+
+  #infoOf(request: BackgroundRequest): PinInfo {
+    return unfinishedInfo(request, this.#deps.peer.settings.copies)
+  }
+
+  #needVisibleEntry(caller: Caller, id: string): Entry<ServiceRequest> {
     const entry = this.#entries.get(id)
-    if (entry && isVisible(entry.request, caller)) return entry
+    if (entry && isVisible(entry, caller)) return entry
     throw new NodeError('REF_NOT_FOUND', 'there is no pin request with this ID')
   }
 
-  #requireRoom({ cid }: RequestedPin, replacedRequest: ServiceRequest | undefined): void {
+  #requireRoom(content: string, replacedRequest: ServiceRequest | undefined): void {
     const { requestsMax, perCidMax } = requestLimits
-    const content = contentKey(cid)
     const entriesWithCid = [...this.#entries.values()].filter((entry) => entry.content === content)
 
     // Allow one extra request when replacing: the old one stays for a while, and must not block its replacement.
@@ -147,7 +229,7 @@ export class PinRequests {
       throw new NodeError('REQUESTS_FULL', `one CID can have at most ${perCidMax} pin requests`)
   }
 
-  async #statusOf(entry: Entry, signal: AbortSignal): Promise<RequestStatus> {
+  async #statusOf(entry: Entry<ServiceRequest>, signal: AbortSignal): Promise<RequestStatus> {
     const { request } = entry
     if (request.stage === 'failed') return { request, status: 'failed', details: request.why }
     if (request.stage !== 'kept')
@@ -165,12 +247,13 @@ export class PinRequests {
     return { ...verdict, request }
   }
 
-  #remember(request: ServiceRequest): void {
-    this.#entries.set(request.id, { request, content: contentKey(request.pin.cid), dueMs: 0 })
+  #remember(request: StoredRequest): void {
+    const content = isBackground(request) ? refKey(request.ref) : contentKey(request.pin.cid)
+    this.#entries.set(request.id, { request, content, dueMs: 0 })
     this.#lastCreatedMs = Math.max(this.#lastCreatedMs, request.createdMs)
   }
 
-  async #write(requests: ServiceRequest[]): Promise<void> {
+  async #write(requests: StoredRequest[]): Promise<void> {
     await this.#table.write(
       requests.map((request) => ({ put: request.id, value: Buffer.from(JSON.stringify(request)) })),
     )
@@ -183,17 +266,18 @@ export class PinRequests {
     this.#schedule()
   }
 
-  /** Starts what is due, oldest first. Removals do not wait behind fetches. */
+  /** Starts what has been due longest, so that endless retries cannot starve a new request. Removals wait for no fetch. */
   #schedule(): void {
     this.#cancelTimer()
-    if (this.#isStopped) return
+    if (this.#state !== 'started') return
 
     const { clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const runningCounts = this.#runningCountsByStage()
     let nextMs = Number.POSITIVE_INFINITY
 
-    for (const { request, dueMs } of this.#entries.values()) {
+    const open = [...this.#entries.values()].filter(({ request }) => request.stage !== 'kept')
+    for (const { request, dueMs } of open.sort((a, b) => a.dueMs - b.dueMs)) {
       const { id, stage } = request
       if (stage === 'kept' || stage === 'failed') continue
       if (this.#running.has(id) || this.#awaitsSuccessor(request)) continue
@@ -220,7 +304,7 @@ export class PinRequests {
   }
 
   /** Whether a replacement is still queued, also through several replacements. Until then the old content stays. */
-  #awaitsSuccessor({ successor }: ServiceRequest): boolean {
+  #awaitsSuccessor({ successor }: StoredRequest): boolean {
     if (successor === undefined) return false
 
     const replacement = this.#entries.get(successor)?.request
@@ -228,7 +312,8 @@ export class PinRequests {
     return replacement.stage === 'queued' || this.#awaitsSuccessor(replacement)
   }
 
-  #start(request: ServiceRequest): void {
+  #start(request: StoredRequest): void {
+    this.#dueOnConnectMs.delete(request.id)
     const stop = new AbortController()
     const done = this.#attempt(request, stop.signal)
       .catch((error: unknown) => {
@@ -243,59 +328,100 @@ export class PinRequests {
     this.#running.set(request.id, { stop, done, isFetch: request.stage === 'queued' })
   }
 
-  async #attempt(request: ServiceRequest, signal: AbortSignal): Promise<void> {
-    const { id, stage } = request
-    const work = stage === 'queued' ? keepRequested : releaseRequested
+  async #attempt(request: StoredRequest, signal: AbortSignal): Promise<void> {
     const failure = await this.#deps.operations
-      .run({ signal }, (signal) => work(this.#deps, request, signal))
+      .run({ signal }, (signal) => carryOut(this.#deps, request, signal))
       .then(() => undefined, describeError)
 
     await this.#changes.run(async () => {
       // Every change stores a new object, so a different one means that the request has changed during the attempt.
-      const isSuperseded = this.#entries.get(id)?.request !== request
-      if (isSuperseded || (failure && signal.aborted)) return
+      const isSuperseded = this.#entries.get(request.id)?.request !== request
+      if (isSuperseded) return
 
-      if (failure) await this.#recordFailure(request, failure)
-      else await this.#recordSuccess(request)
+      if (!failure) return await this.#recordSuccess(request)
+      if (!signal.aborted) return await this.#recordFailure(request, failure)
+
+      // The peer is stopping. Store the progress, for `pin ls`.
+      if (isBackground(request)) await this.#write([request])
     })
   }
 
-  async #recordSuccess(request: ServiceRequest): Promise<void> {
-    if (request.stage === 'queued') {
+  async #recordSuccess(request: StoredRequest): Promise<void> {
+    if (request.stage === 'queued' && !isBackground(request)) {
       await this.#write([{ ...request, stage: 'kept', why: undefined }])
       return
     }
 
-    // The content of a removed request has been released.
+    // The content of a removed request has been released, or a background pin has become an ordinary one.
     await this.#table.write([{ delete: request.id }])
     this.#entries.delete(request.id)
   }
 
-  /** A fetch is given up after too many attempts, or if its content cannot be pinned. A release is always retried. */
-  async #recordFailure(request: ServiceRequest, failure: { http: number; message: string }): Promise<void> {
+  /** A release is always retried. */
+  async #recordFailure(request: StoredRequest, failure: Failure): Promise<void> {
     const { id, stage } = request
     const failures = request.failures + 1
-    const isHopeless = failures >= requestLimits.attemptsMax || failure.http === unprocessableStatus
-    const nextStage = stage === 'queued' && isHopeless ? 'failed' : stage
+    const nextStage = stage === 'queued' && isHopeless(request, failure) ? 'failed' : stage
 
     await this.#write([{ ...request, stage: nextStage, failures, why: this.#explain(request, failure) }])
     this.#postpone(id, failures)
   }
 
-  #explain({ pin, isRemote }: ServiceRequest, { message }: { message: string }): string {
+  #explain(request: StoredRequest, failure: Failure): string {
+    if (isBackground(request)) return whyUnfinished(request, failure).slice(0, requestLimits.whyCharactersMax)
+
+    const { pin, isRemote } = request
     const { settings } = this.#deps.peer
     const needsSetting = settings.network === 'private' || isRemote
     const areOriginsIgnored = needsSetting && !settings['pins.origins'] && pin.origins?.length
     const hint = areOriginsIgnored ? `; its origins are used only after '${commands.configPinsOrigins('true')}'` : ''
-    return message.slice(0, requestLimits.whyCharactersMax) + hint
+    return failure.message.slice(0, requestLimits.whyCharactersMax) + hint
   }
 
   #postpone(id: string, failures: number): void {
     const entry = this.#entries.get(id)
-    if (entry) entry.dueMs = this.#deps.clock.monotonicMs() + backOffMs(failures, requestLimits.retry)
+    if (!entry) return
+
+    const nowMs = this.#deps.clock.monotonicMs()
+    const pauseMs = backOffMs(failures, requestLimits.retry)
+    entry.dueMs = nowMs + pauseMs
+    if (isUnfinishedPin(entry)) this.#dueOnConnectMs.set(id, nowMs + pauseMs * requestLimits.pauseShareOnConnect)
+  }
+
+  #hastenBackgroundPins(): void {
+    if (this.#dueOnConnectMs.size === 0) return
+
+    for (const [id, dueMs] of this.#dueOnConnectMs) {
+      const entry = this.#entries.get(id)
+      if (entry) entry.dueMs = Math.min(entry.dueMs, dueMs)
+    }
+    this.#dueOnConnectMs.clear()
+    this.#schedule()
   }
 }
 
-function isVisible({ stage, keyId }: ServiceRequest, caller: Caller): boolean {
-  return stage !== 'removed' && (caller.keyId === undefined || caller.keyId === keyId)
+function carryOut(deps: RpcDeps, request: StoredRequest, signal: AbortSignal): Promise<void> {
+  const isQueued = request.stage === 'queued'
+  if (isBackground(request))
+    return isQueued ? keepInBackground(deps, request, signal) : releaseUnfinished(deps, request)
+
+  return isQueued ? keepRequested(deps, request, signal) : releaseRequested(deps, request, signal)
+}
+
+/** A fetch is given up if its content cannot be pinned. One of the API is also given up after too many attempts. */
+function isHopeless(request: StoredRequest, failure: Failure): boolean {
+  if (isBackground(request)) return isFinalCode(failure.code)
+
+  return request.failures + 1 >= requestLimits.attemptsMax || failure.http === unprocessableStatus
+}
+
+function isUnfinishedPin(entry: Entry): entry is Entry<BackgroundRequest> {
+  return isBackground(entry.request) && entry.request.stage !== 'removed'
+}
+
+function isVisible(entry: Entry, caller: Caller): entry is Entry<ServiceRequest> {
+  const { request } = entry
+  if (isBackground(request) || request.stage === 'removed') return false
+
+  return caller.keyId === undefined || caller.keyId === request.keyId
 }

@@ -5,20 +5,32 @@ import type { PinRequests } from './pin-requests.ts'
 export class Rpc implements AsyncDisposable {
   readonly deps: RpcDeps
   #requests: Promise<PinRequests> | undefined
+  readonly #resumed = Promise.withResolvers<void>()
 
   constructor(deps: RpcDeps) {
     this.deps = deps
   }
 
   requests(): Promise<PinRequests> {
-    this.#requests ??= import('./pin-requests.ts').then(({ PinRequests }) => new PinRequests(this.deps))
+    this.#requests ??= import('./pin-requests.ts').then(({ PinRequests }) => {
+      const requests = new PinRequests(this.deps)
+      // Without a running peer, the requests are only listed and removed.
+      void this.#resumed.promise.then(() => requests.start())
+      return requests
+    })
     return this.#requests
+  }
+
+  /** Undefined if no request is stored. */
+  async storedRequests(): Promise<PinRequests | undefined> {
+    const [any] = this.deps.store.table(requestsTable).range({ limit: 1 })
+    return any && (await this.requests())
   }
 
   /** Continues the pin requests of an earlier run, if there are any. */
   async resume(): Promise<void> {
-    const [any] = this.deps.store.table(requestsTable).range({ limit: 1 })
-    if (any) await this.requests()
+    this.#resumed.resolve()
+    await this.storedRequests()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

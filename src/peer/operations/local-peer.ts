@@ -53,7 +53,7 @@ export function createLocalPeer(ports: PeerPorts, config: Config, opened: Scope)
   const peer: LocalPeer = {
     ...publicParts(parts),
     ...contentMethods(parts),
-    ...pinMethods(parts),
+    ...pinMethods(parts, () => rpc),
     ...sharingMethods(parts),
     ...clusterMethods(parts, () => peer),
     ...healthMethods(parts),
@@ -90,7 +90,7 @@ export function createLocalPeer(ports: PeerPorts, config: Config, opened: Scope)
   }
 
   // Kubo's RPC calls the peer's methods, so it is built last.
-  const rpc = rpcOf(peer, parts)
+  const rpc: Rpc = rpcOf(peer, parts)
   guardOperations(peer, { home: ports.home, online: state.online })
 
   return peer

@@ -18,13 +18,13 @@ import { rootOf } from '../ground/reading/content.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireMember } from '../node/membership.ts'
-import type { TrashDeps } from './trash.ts'
+import type { PinsetDeps } from './trash.ts'
 
 /** Enough writes to share their flushes, and few enough to leave room for other requests. */
 const writesAtOnce = 8
 
 export function setPinCopies(
-  deps: TrashDeps,
+  deps: PinsetDeps,
   given: string | string[] | undefined,
   { copies, all = false, lower = false, ...options }: OptionsOf<typeof pinOperations.pinSet> & KeyOptions = {},
 ): Promise<PinsSet> {
@@ -65,14 +65,14 @@ function requireOneSelection(refs: readonly string[], { all }: { all: boolean })
 type Chosen = Pick<PinInfo, 'cid' | 'copies'>
 
 /** A pin that is not recorded yet, which has a null size, is about to get the default number of copies. */
-function chosenOf({ pinning }: TrashDeps, { cid, copies, size }: PinInfo): Chosen {
+function chosenOf({ pinning }: PinsetDeps, { cid, copies, size }: PinInfo): Chosen {
   return { cid, copies: size === null ? pinning().copies : copies }
 }
 
 /** Only the pins of folders have `open`. */
 const isOfFolder = ({ open }: PinInfo): boolean => open !== undefined
 
-async function everyPin(deps: TrashDeps, signal: AbortSignal): Promise<Chosen[]> {
+async function everyPin(deps: PinsetDeps, signal: AbortSignal): Promise<Chosen[]> {
   const chosen: Chosen[] = []
   for await (const pin of pinsetOf(deps.pinning()).list({ signal })) {
     if (!isOfFolder(pin)) chosen.push(chosenOf(deps, pin))
@@ -81,7 +81,7 @@ async function everyPin(deps: TrashDeps, signal: AbortSignal): Promise<Chosen[]>
   return chosen
 }
 
-async function pinsNamed(deps: TrashDeps, refs: readonly string[], options: Abortable & KeyOptions): Promise<Chosen[]> {
+async function pinsNamed(deps: PinsetDeps, refs: readonly string[], options: Abortable & KeyOptions): Promise<Chosen[]> {
   const chosen = new Map<string, Chosen>()
   for (const ref of refs) {
     const finding = deps.reading.run(ref, 'pin set', options, async (content, resolved, signal) =>
@@ -111,7 +111,7 @@ function unconfirmed(pinCount: number, copies: number): NodeError {
 }
 
 function notesOf(
-  { pinning, online }: TrashDeps,
+  { pinning, online }: PinsetDeps,
   results: PinsSet['pins'],
   { copies, all }: { copies: number; all: boolean },
 ): string[] {

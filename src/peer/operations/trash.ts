@@ -1,10 +1,13 @@
 // The trash: removed pins and removed folders, shown in one list and restored by one command. The pins that keep the
 // states of a removed folder belong to its entry, and are not listed separately.
 
+import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { OptionsOf } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo, pinOperations } from '../../api/pins.ts'
+import { codeOf } from '../../base/errors.ts'
+import { parseCid } from '../../core/cid.ts'
 import { acceptPartial, Inconclusive, untilGap } from '../../core/inconclusive.ts'
 import { timeOf } from '../../core/units.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
@@ -13,18 +16,25 @@ import { restorableMs } from '../../folders/registry/trash.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Operations } from '../ground/in-flight.ts'
 import { requireUnnamed } from '../ground/names/names.ts'
+import { declaredSize } from '../ground/pins/declared-size.ts'
 import { unpinnedInfo } from '../ground/pins/pin-info.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
 import { rootOf } from '../ground/reading/content.ts'
 import type { KeyOptions, Reading } from '../ground/reading/reading.ts'
+import type { PinRequests } from '../kubo/pin-requests.ts'
 import type { Online } from '../node/online.ts'
 
-export interface TrashDeps {
+export interface PinsetDeps {
   operations: Operations
   reading: Reading
   pinning: () => PinningDeps
   online: () => Online | undefined
+}
+
+interface TrashDeps extends PinsetDeps {
+  /** Has the unfinished pins; undefined if there can be none. */
+  requests: () => Promise<Pick<PinRequests, 'unfinished' | 'cancel'> | undefined>
 }
 
 type Options<Name extends keyof typeof pinOperations> = OptionsOf<(typeof pinOperations)[Name]> & KeyOptions
@@ -38,7 +48,36 @@ export function peerTrash(deps: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' |
   }
 }
 
-function removePin(
+/** An unfinished pin is looked for first, because its REF may be one that cannot be resolved. */
+function removePin(deps: TrashDeps, ref: string, options: Options<'pinRemove'>): Promise<PinInfo> {
+  return deps.operations.run(options, async (signal) => {
+    const [canceled] = (await (await deps.requests())?.cancel(ref)) ?? []
+    if (!canceled) return await unpin(deps, ref, { ...options, signal })
+
+    const info = { ...unpinnedInfo(canceled.cid), ref: canceled.ref, final: true }
+    const cid = parseCid(canceled.cid)
+    if (!cid || !(await isPinned(deps, cid, signal))) return info
+
+    // A pin that the last attempt has made ends too. Any other may be the only copy, and needs a command of its own.
+    const addedMs = deps.pinning().store.pins.get(cid)?.addedMs ?? 0
+    const isOfLastAttempt = canceled.state === 'fetching' && addedMs >= Date.parse(canceled.since!)
+    if (isOfLastAttempt) return await unpin(deps, canceled.cid, { ...options, signal })
+
+    return { ...info, note: `the content also has a finished pin; '${commands.pinRm(canceled.cid)}' removes that` }
+  })
+}
+
+async function isPinned({ pinning }: TrashDeps, cid: CID, signal: AbortSignal): Promise<boolean> {
+  try {
+    await pinsetOf(pinning()).status(cid, { signal })
+    return true
+  } catch (error) {
+    if (codeOf(error) === 'NOT_PINNED') return false
+    throw error
+  }
+}
+
+function unpin(
   { reading, pinning, online }: TrashDeps,
   ref: string,
   { now, force, ...options }: Options<'pinRemove'>,
@@ -57,7 +96,7 @@ function removePin(
 
 /** If too few members answer, this yields what was found and then throws, unless `partial` is set. */
 function listPinsAndFolders(
-  { operations, pinning, online }: TrashDeps,
+  { operations, pinning, online, requests }: TrashDeps,
   { removed, partial, ...options }: Options<'pinList'>,
 ): AsyncGenerator<PinInfo> {
   return operations.stream(options, async function* (signal) {
@@ -69,12 +108,19 @@ function listPinsAndFolders(
       for (const folder of folders) yield { ...asPin(folder), expires: timeOf(folder.atMs + restorableMs(folder)) }
     }
 
+    // These come first, so that a pin that finishes meanwhile is not missed.
+    if (!removed) yield* (await requests())?.unfinished() ?? []
+
+    const { store } = pinning()
     const folderStates = new Set(folders.flatMap(({ states }) => states))
     const pins = untilGap(pinsetOf(pinning()).list({ removed, signal }), (error) => {
       incompleteError = error
     })
     for await (const pin of pins) {
-      if (!folderStates.has(pin.cid)) yield pin
+      if (folderStates.has(pin.cid)) continue
+
+      const isLocal = !removed && pin.size === null
+      yield isLocal ? { ...pin, size: await declaredSize(store, CID.parse(pin.cid), { signal }) } : pin
     }
 
     if (incompleteError && !partial) throw incompleteError

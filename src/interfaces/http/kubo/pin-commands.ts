@@ -75,7 +75,10 @@ async function* listPins(call: Call): AsyncGenerator<object> {
 
 async function* verifyPins({ deps, options, signal }: Call): AsyncGenerator<object> {
   const isVerbose = options.flag('verbose')
-  for await (const { cid, held, why = 'no complete copy is proven' } of deps.peer.pinList({ signal })) {
+  for await (const { cid, ref, held, why = 'no complete copy is proven' } of deps.peer.pinList({ signal })) {
+    // Kubo knows no unfinished pins.
+    if (ref !== undefined) continue
+
     const text = options.cidText(CID.parse(cid))
     if (held === 0) yield { Cid: text, Ok: false, BadNodes: [{ Cid: text, Err: why }] }
     else if (isVerbose) yield { Cid: text, Ok: true }

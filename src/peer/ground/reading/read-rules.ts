@@ -1,8 +1,10 @@
 // The rules for reading content by REF (reading.ts): how each operation resolves its REF, and what is refused because
 // it would reveal a private CID or a secret.
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../../advice/commands.ts'
 import * as ticketAdvice from '../../../advice/tickets.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { isPrivateBlock } from '../../../core/block.ts'
 import { hasInvite, ticketStart } from '../../../core/input/pasted-message.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -40,6 +42,16 @@ export interface ResolveOptions extends Abortable, LookupLimits {
 export function refusePrivateBlock(cid: CID): CID {
   if (isPrivateBlock(cid)) throw new NodeError('ACCESS_DENIED', 'private folders are not available through this API')
   return cid
+}
+
+/** For the `revealingOperations`. `space` is the private folder that contains the REF's content, if any. */
+export function refusePrivateFolder(ref: string, { space }: { space?: unknown }): void {
+  if (!space) return
+
+  throw new NodeError(
+    'REQUEST_INVALID',
+    advise`'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
+  )
 }
 
 /** Refuses a ticket or an invite as a REF, because a lookup would show its secret to other machines. */

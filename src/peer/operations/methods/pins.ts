@@ -4,7 +4,9 @@ import type { Peer } from '../../../api/operations.ts'
 import type { Collected, PinInfo, PinOptions, Verified } from '../../../api/pins.ts'
 import { Turns } from '../../../base/turns.ts'
 import { manageOrphans } from '../../ground/pins/orphans.ts'
+import type { ResolvedListener } from '../../ground/pins/pin-request.ts'
 import type { KeyOptions } from '../../ground/reading/reading.ts'
+import type { Rpc } from '../../kubo/rpc.ts'
 import type { PeerParts } from '../assembly/parts.ts'
 import { collectGarbage } from '../gc.ts'
 import { setPinCopies } from '../pin-copies.ts'
@@ -15,23 +17,28 @@ import { verifyStore } from '../verify.ts'
 type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'monitor'>
 
 export interface PinMethods extends Pick<Peer, 'pinSet' | 'pinRemove' | 'pinRestore' | 'pinList' | 'pinOrphans'> {
-  pinAdd(ref: string, options?: PinOptions & KeyOptions): Promise<PinInfo>
+  pinAdd(ref: string, options?: PinOptions & KeyOptions & ResolvedListener): Promise<PinInfo>
   gc(options?: LongOptions): Promise<Collected>
   verify(options?: LongOptions): Promise<Verified>
 }
 
-export function pinMethods({ ports, state, operations, reading, replacements, thumbnails, monitor }: Deps): PinMethods {
+/** `rpc` has the queue of pin requests, in which background pins wait. */
+export function pinMethods(parts: Deps, rpc: () => Rpc): PinMethods {
+  const { ports, state, operations, reading, replacements, thumbnails, monitor } = parts
   const { store, environment } = ports
   const { online, needMember, needFolders, pinning } = state
-  const { pinRemove, pinRestore, pinList } = peerTrash({ operations, reading, pinning, online })
+  const requests = () => rpc().storedRequests()
+  const { pinRemove, pinRestore, pinList } = peerTrash({ operations, reading, pinning, online, requests })
   const orphanTurns = new Turns()
 
   return {
     pinAdd: (ref, options = {}) =>
-      operations.run(options, (signal) => {
+      operations.run(options, async (signal) => {
+        if (options.background) return await (await rpc().requests()).addBackground(ref, { ...options, signal })
+
         const deps = { ports, state, operations, reading }
         // `around` runs the pinning, and then ends the pin that `options.replaces` names, if any.
-        return replacements.around({ ...options, signal }, (pinOptions) => pinRef(deps, ref, pinOptions))
+        return await replacements.around({ ...options, signal }, (pinOptions) => pinRef(deps, ref, pinOptions))
       }),
 
     pinSet: (ref, options) => setPinCopies({ operations, reading, pinning, online }, ref, options),

@@ -2,9 +2,7 @@
 import { CID } from 'multiformats/cid'
 import type { ContentPage, ContentRow } from '../../../api/overview.ts'
 import type { PinInfo } from '../../../api/pins.ts'
-import type { Abortable } from '../../../base/abort.ts'
-import { declaredDagBytes } from '../../../content/files/unixfs/links.ts'
-import { codecs } from '../../../core/block.ts'
+import { declaredSize } from '../../ground/pins/declared-size.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { takeFirst } from './gathering.ts'
@@ -48,28 +46,11 @@ async function rowOf(deps: OverviewDeps, info: PinInfo, signal: AbortSignal): Pr
   return {
     cid: info.cid,
     ...(label !== undefined && { label }),
-    size: info.size ?? (await declaredSize(deps, cid, { signal })),
+    size: info.size ?? (await declaredSize(deps.store, cid, { signal })),
     copies,
     held,
     state,
     ...(why !== undefined && { why }),
     public: isMember ? await deps.isPublished(cid, signal) : deps.config().network === 'open',
-  }
-}
-
-/** The size that a root block declares. Null if it is not here, or its codec has no sizes. */
-async function declaredSize({ store }: OverviewDeps, cid: CID, options: Abortable): Promise<number | null> {
-  const blockBytes = store.sizeOf(cid)
-  if (blockBytes === undefined) return null
-  if (cid.code === codecs.raw) return blockBytes
-  if (cid.code !== codecs.dagPb) return null
-
-  try {
-    const dagBytes = declaredDagBytes(await store.get(cid, options))
-    return Number.isSafeInteger(dagBytes) ? dagBytes : null
-  } catch {
-    // One damaged root must not hide the other pins.
-    options.signal?.throwIfAborted()
-    return null
   }
 }

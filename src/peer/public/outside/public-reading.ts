@@ -68,6 +68,14 @@ async function read<T>(
   }
 }
 
+/** Resolves none of the cluster's names, whose CIDs strangers must not be asked for. */
+export function outsideResolvers(ipns: NameResolvers['ipns']): NameResolvers {
+  const refuse = () =>
+    Promise.reject(new NodeError('REQUEST_INVALID', advise`${option('public')} takes only a CID or an IPNS name`))
+
+  return { ipns, names: { get: refuse } }
+}
+
 /** Throws NO_PEER, CONFIG_INVALID and REQUEST_INVALID. */
 async function readOutside<T>(
   { ports, state, reading }: PublicReadingDeps,
@@ -93,14 +101,10 @@ async function readOutside<T>(
     return scope.use(await openPublicNetwork({ ...ports, settings, purpose: `${reason} ${ref}` }))
   })
 
-  const outsideResolvers: NameResolvers = {
-    ipns: { resolve: async (name, options) => await (await network()).ipns.resolve(name, options) },
-    names: {
-      get: () =>
-        Promise.reject(new NodeError('REQUEST_INVALID', advise`${option('public')} takes only a CID or an IPNS name`)),
-    },
-  }
-  const resolved = await reading.resolve(ref, { signal, restrict: () => outsideResolvers })
+  const resolvers = outsideResolvers({
+    resolve: async (name, options) => await (await network()).ipns.resolve(name, options),
+  })
+  const resolved = await reading.resolve(ref, { signal, restrict: () => resolvers })
   const { root } = resolved
   if (resolved.space || isPrivateBlock(root))
     throw new NodeError('REQUEST_INVALID', `${root} is in a private folder, so the open network is not asked for it`)

@@ -30,6 +30,14 @@ type ReplaceOptions = PinRequestOptions & KeyOptions & Abortable
 
 type Pinned = { cid: string; note?: string | undefined }
 
+/** Throws REQUEST_INVALID. */
+export function replacedCidOf(replaces: string): CID {
+  const cid = parseCid(replaces.trim())
+  if (cid) return cid
+
+  throw new NodeError('REQUEST_INVALID', advise`${option('replaces')} takes only a CID, not '${replaces.slice(0, 80)}'`)
+}
+
 export class PinReplacements {
   readonly pending: Retries<Replacement>
   readonly #deps: SuccessorDeps
@@ -62,12 +70,7 @@ export class PinReplacements {
     const { replaces, offload = false, isByKey = false, signal } = options
     if (replaces === undefined) return await pin(options)
 
-    const old = parseCid(replaces.trim())
-    if (!old)
-      throw new NodeError(
-        'REQUEST_INVALID',
-        advise`${option('replaces')} takes only a CID, not '${replaces.slice(0, 80)}'`,
-      )
+    const old = replacedCidOf(replaces)
     // Throw NO_PEER now, before anything is pinned.
     this.#deps.needOnline()
 
