@@ -37,7 +37,7 @@ const since = new Date(2026, 4, 3, 12).toISOString()
 test('the line of a pin shows its label, date, creator and number of machines', () => {
   const photos: PinInfo = { ...pin, label: 'photos', by: ben, since, held: 3, state: 'held', why: undefined }
   const line = (more: Partial<PinInfo>) => pinLine({ ...photos, ...more }, nowMs)
-  assert.equal(line({}), 'photos, 2.0 KiB, 3 May, from 12D3ben, on 3 machines')
+  assert.equal(line({}), 'photos, 2.0 KiB, 3 May, from 12D3ben, expires 1 January 2030, on 3 machines')
   assert.match(line({ since: new Date(2025, 0, 31, 12).toISOString() }), /, 31 January 2025, /)
   assert.match(line({ since: new Date(nowMs - 1).toISOString() }), /, today, /)
   assert.match(line({ held: 1, state: 'copying' }), /, on 1 machine alone, being copied$/)
@@ -56,15 +56,31 @@ test('the line of a pin shows its label, date, creator and number of machines', 
   assert.match(line({ held: 2, open: 1 }), /, on 2 machines, besides the one where it is open$/)
   // Of the release before, and what is kept without a cluster.
   assert.equal(
-    pinLine({ ...pin, size: null, held: 1, state: 'held', why: undefined }, nowMs),
+    pinLine({ ...pin, size: null, held: 1, state: 'held', why: undefined, expires: undefined }, nowMs),
     'bafy, on 1 machine alone',
   )
+})
+
+test('the line of an unfinished pin shows its progress, or why it was given up', () => {
+  const unfinished: PinInfo = {
+    ...pin,
+    ref: 'bafy',
+    state: 'fetching',
+    fetched: 512,
+    why: undefined,
+    expires: undefined,
+  }
+  const line = (more: Partial<PinInfo>) => pinLine({ ...unfinished, ...more }, nowMs)
+
+  assert.equal(line({}), 'bafy, 2.0 KiB, unfinished, 512 B fetched (25%)')
+  assert.equal(line({ size: null, fetched: 0, why: 'no peer' }), 'bafy, unfinished, 0 B fetched: no peer')
+  assert.equal(line({ state: 'failed', why: "no 'a\nb'" }), "bafy, 2.0 KiB, failed: no 'a\\u000ab'")
 })
 
 test('a pin is formatted for pipes and for --verbose', () => {
   assert.equal(
     verbosePinLine({ ...pin, label: 'a' }),
-    'bafy  a  1 of 3 copies  2.0 KiB  waiting: waiting for a third member',
+    'bafy  a  1 of 3 copies  2.0 KiB  waiting: waiting for a third member  until 2030-01-01T00:00:00.000Z',
   )
   assert.equal(pinValue({ ...pin, label: 'a\n\tb\u001b[31m' }), 'bafy\ta\\u000a b\\u001b[31m')
   assert.equal(pinValue(pin), 'bafy\t')

@@ -21,6 +21,9 @@ export interface Pin {
 export const firstPinKey = Uint8Array.of(1)
 export const namedRootPrefix = 0
 
+/** Begins the names of the roots that keep what has been fetched for an unfinished pin. */
+export const unfinishedRootPrefix = 'unfinished/'
+
 /** What a root keeps. Releases before 0.6.0 read `bothVersions` as `dag`, and those before 0.7.0 `forNames`. */
 export const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3, forNames: 4 }
 

@@ -13,7 +13,16 @@ import { limits } from '../../core/limits.ts'
 import { type Guard, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../../core/roots.ts'
 import type { Catalog } from './catalog.ts'
 import { type ExistingRoot, isNamedRoot, keepsContent, logEventsOf, requirePermitted } from './gc-root-releases.ts'
-import { encodePin, firstPinKey, keyOf, kinds, namedRootPrefix, type Pin, parsePin } from './gc-root-rows.ts'
+import {
+  encodePin,
+  firstPinKey,
+  keyOf,
+  kinds,
+  namedRootPrefix,
+  type Pin,
+  parsePin,
+  unfinishedRootPrefix,
+} from './gc-root-rows.ts'
 import { laterExpiry, PinExpiries } from './pin-expiries.ts'
 import { PinLabels } from './pin-labels.ts'
 import { PinPaths } from './pin-paths.ts'
@@ -23,6 +32,8 @@ import { CatalogTable } from './table.ts'
 export interface Root extends Omit<Pin, 'addedMs'> {
   /** A named root may be incomplete because blocks were never fetched. A pin was complete when it was made. */
   isNamed: boolean
+  /** The root of a pin that is still being fetched. */
+  isUnfinished?: boolean
 }
 
 interface ListOptions {
@@ -118,8 +129,12 @@ export class GcRoots extends NamedRoots {
 
   /** All pins, named roots, and blocks that lead to pins. */
   *all(): Generator<Root> {
-    for (const { key, value } of this.#catalog.pins.getRange({ snapshot: false }))
-      yield { ...parsePin(value), isNamed: key[0] === namedRootPrefix }
+    for (const { key, value } of this.#catalog.pins.getRange({ snapshot: false })) {
+      const isNamed = key[0] === namedRootPrefix
+      const isUnfinished = isNamed && Buffer.from(key).toString('utf8', 1).startsWith(unfinishedRootPrefix)
+      yield { ...parsePin(value), isNamed, ...(isUnfinished && { isUnfinished }) }
+    }
+
     for (const cid of this.paths.all()) yield { cid, recursive: false, isNamed: true }
   }
 

@@ -138,7 +138,10 @@ export class PinQuota {
     }
     const marking = new MarkPhase({ ...this.#deps, onMarked }, seededHash(catalog.generation), { signal: closing })
     const tally: Tally = { changes: pins.changes, marking, bytes: 0 }
-    for (const root of pins.all()) await marking.mark(root, notHeld)
+    for (const root of pins.all()) {
+      // An unfinished pin has not been admitted. If it counted, its blocks would pass as the repair of a pin.
+      if (!root.isUnfinished) await marking.mark(root, notHeld)
+    }
 
     this.#tally = tally
     return tally

@@ -6,6 +6,7 @@ import { option } from '../../advice/option.ts'
 import { type PinInfo, type PinOptions, pinOperations } from '../../api/pins.ts'
 import { codeOf } from '../../base/errors.ts'
 import { advise } from '../../base/suggestions.ts'
+import { unfinishedRootPrefix } from '../../content/store/gc-root-rows.ts'
 import { requireKnownHash } from '../../core/block.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { parseIpnsRef } from '../../core/ipns-name.ts'
@@ -23,7 +24,7 @@ import { outsideResolvers } from '../public/outside/public-reading.ts'
 import type { RpcDeps } from './deps.ts'
 import type { BackgroundPin, BackgroundRequest, Fetched } from './request-record.ts'
 
-const rootNameOf = ({ id }: BackgroundRequest): string => `unfinished/${id}`
+const rootNameOf = ({ id }: BackgroundRequest): string => unfinishedRootPrefix + id
 
 /** Errors that no later attempt would overcome, or only by filling the disk again. */
 const finalCodes = new Set<string | undefined>([

@@ -48,7 +48,7 @@ export async function pinWritten(
   // An update has read only the directories that differ.
   await content.fetchDag(written.cid, { signal, linksOf: linksBesidesPieces })
 
-  using lease = store.lease(`get ${ref}`)
+  using lease = store.lease(`get ${ref}`, { isForPin: true })
   await using writer = store.writer(lease)
   const readBytes = await storeWritten({ reader: content, store, writer }, written, { reference, signal, onProgress })
   await writer.flush({ signal })

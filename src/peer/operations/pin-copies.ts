@@ -81,7 +81,11 @@ async function everyPin(deps: PinsetDeps, signal: AbortSignal): Promise<Chosen[]
   return chosen
 }
 
-async function pinsNamed(deps: PinsetDeps, refs: readonly string[], options: Abortable & KeyOptions): Promise<Chosen[]> {
+async function pinsNamed(
+  deps: PinsetDeps,
+  refs: readonly string[],
+  options: Abortable & KeyOptions,
+): Promise<Chosen[]> {
   const chosen = new Map<string, Chosen>()
   for (const ref of refs) {
     const finding = deps.reading.run(ref, 'pin set', options, async (content, resolved, signal) =>

@@ -3,11 +3,9 @@
 // is aborted by the caller's signal, or when the peer stops.
 
 import type { CID } from 'multiformats/cid'
-import * as commands from '../../../advice/commands.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { advise } from '../../../base/suggestions.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { PinsError } from '../../../content/pins/errors.ts'
 import { pinKey, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
@@ -28,6 +26,7 @@ import {
   type LookupLimits,
   type ResolveOptions,
   refusePrivateBlock,
+  refusePrivateFolder,
   refuseSecrets,
   resolveOptionsFor,
   revealingOperations,
@@ -212,11 +211,7 @@ export class Reading {
 
     const resolved = options.resolved ?? (await this.resolve(ref, resolveOptionsFor(reason, options)))
     const { root, space } = resolved
-    if (space && revealingOperations.has(reason))
-      throw new NodeError(
-        'REQUEST_INVALID',
-        advise`'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
-      )
+    if (revealingOperations.has(reason)) refusePrivateFolder(ref, resolved)
 
     if (offline) await this.#online()?.components.exchange.lastSupplier.cached(root, { signal })
 
