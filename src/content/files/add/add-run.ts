@@ -184,6 +184,13 @@ export class AddRun {
     return attributeBytes({ mode: keepsMode ? mode : undefined, mtimeNs: keepsMtime ? mtimeNs : undefined })
   }
 
+  /** Counts a raw leaf that an earlier operation has stored. */
+  countStoredLeaf({ cid, sizeBytes }: Part): void {
+    this.blocks++
+    this.sizeBytes += sizeBytes
+    if (this.#seen.add(cid)) this.dagBytes += sizeBytes
+  }
+
   #count({ cid, bytes }: Block): void {
     this.blocks++
     if (this.#seen.add(cid)) this.dagBytes += bytes.byteLength

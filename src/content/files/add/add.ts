@@ -152,18 +152,31 @@ function requireAddable(path: string, stats: Stats | undefined): Stats {
   return stats
 }
 
+interface Continuing {
+  /** Whole chunks that are stored and leased, and precede the stream. The stream must then not be empty. */
+  firstLeaves?: readonly Part[]
+  /** Awaited for each leaf of the stream, once the writer has it. */
+  onLeaf?: (leaf: Part) => Promise<void>
+}
+
 /** Adds the content of a stream as one file. */
 export async function addStream(
   deps: { writer: BlockWriter },
   pieces: AsyncIterable<Uint8Array>,
-  options: StreamOptions,
+  options: StreamOptions & Continuing,
 ): Promise<Added> {
   const run = new AddRun(deps.writer, options)
   const layout = new FileLayout(options.profile)
 
+  for (const leaf of options.firstLeaves ?? []) {
+    run.countStoredLeaf(leaf)
+    await run.putAll(layout.add(leaf))
+  }
+
   for await (const { bytes, memory } of chunksOfStream(run, pieces)) {
     const leaf = await run.putLeaf(bytes, run.sizeBytes, '-', { memory })
     await run.putAll(layout.add(leaf))
+    await options.onLeaf?.(leaf)
   }
 
   const { root, done } = layout.finish()

@@ -31,6 +31,17 @@ const secretBytes = 16
 const password = map('password', { salt: exactBytes('salt', saltBytes), hash: exactBytes('hash', hashBytes) })
 type Password = TypeOf<typeof password>
 
+/** The interrupted uploads that one link keeps. A sender has one at a time, and eight can send at once. */
+export const partialsMax = 16
+
+/** The beginning of a file whose upload has not finished (partial-uploads.ts). */
+const partialFile = map('partial file', {
+  id: text('ID', limits.refCharactersMax),
+  cid: cid('CID'),
+  sizeBytes: count('size'),
+})
+export type PartialFile = TypeOf<typeof partialFile>
+
 /** The destination of an upload link, its size limit, and how much it has received. */
 const inbox = map('inbox', {
   folder: text('folder', limits.refCharactersMax),
@@ -41,6 +52,7 @@ const inbox = map('inbox', {
   bytes: count('size'),
   files: count('number of files'),
   directories: maybe(count('number of directories')),
+  partials: maybe(list('list of partial files', partialFile, partialsMax)),
 })
 export type Inbox = TypeOf<typeof inbox>
 

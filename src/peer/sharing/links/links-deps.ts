@@ -3,7 +3,6 @@
 import type { LinkInfo } from '../../../api/links.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
-import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
 import type { Store } from '../../../content/store/open.ts'
@@ -17,7 +16,6 @@ import type { LinkReachability } from './reachability.ts'
 import type { ReceivingDeps } from './receiving.ts'
 
 export interface LinksDeps extends ReceivingDeps {
-  log: Log
   store: Pick<Store, 'table' | 'pins'>
   gate: Pick<SharingGate, 'admit' | 'read' | 'viewOf'>
   operations: Operations

@@ -6,9 +6,11 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import { advise } from '../../../base/suggestions.ts'
-import { Turns } from '../../../base/turns.ts'
+import { Turns, TurnsByKey } from '../../../base/turns.ts'
 import { addStream } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -28,7 +30,8 @@ import { Targets } from '../../ground/folders/targets.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Admitted, SharingGate } from '../gate/gate.ts'
 import { followInbox } from './link-item.ts'
-import type { Inbox, Link } from './link-table.ts'
+import type { Inbox, Link, PartialFile } from './link-table.ts'
+import { ResumableUpload, type Resumption } from './partial-uploads.ts'
 import { parseUploadPath, uploadTimeOf } from './upload-path.ts'
 import { placeUpload } from './upload-place.ts'
 
@@ -53,6 +56,7 @@ export interface ReceivingDeps {
   /** Shares what programs have just written in the folder's mounts. */
   flushMounts: (folder: OpenFolder, signal: AbortSignal) => Promise<unknown>
   clock: Clock
+  log: Log
 }
 
 interface LinkRows {
@@ -69,6 +73,8 @@ export interface SentFile {
   /** The size that the sender has declared. */
   sizeBytes?: number | undefined
   mtimeMs?: number | undefined
+  /** Needs `sizeBytes`, and `content` must throw if it ends before that. */
+  resumption?: Resumption | undefined
 }
 
 interface StoredContent {
@@ -93,6 +99,9 @@ export class Receiving {
   /** Serializes the changes of links' rows. */
   readonly #rowTurns = new Turns()
   readonly #startedMs: number
+  /** The latest attempt at each resumable upload, by the link's secret and the upload's ID. They run one at a time. */
+  readonly #attempts = new Map<string, Resumption>()
+  readonly #attemptTurns = new TurnsByKey<string>()
   /** The uploads in progress, by the link's secret. They are not yet included in the link's stored totals. */
   readonly #underWay = new Map<string, Set<Upload>>()
   /**
@@ -133,7 +142,7 @@ export class Receiving {
       if (path.length > 0) newPath(path.join('/'), limits.pathDepthMax - 1)
       const { above } = await new Targets(writable(folder), this.#listings).directory(path)
       const directory = above.join('/')
-      const totals = { bytes: 0, files: 0, directories: 0 }
+      const totals = { bytes: 0, files: 0, directories: 0, partials: undefined }
       const inbox = { folder: name, folderId: folder.options.id, directory, maxBytes, ...totals }
       if (directory === '') return { inbox, item: undefined }
 
@@ -194,6 +203,21 @@ export class Receiving {
 
   /** Returns the file's size once it is durable. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */
   async receive(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
+    const { resumption } = file
+    if (!resumption) return await this.#receiveCounted(secret, file, signal)
+
+    const key = `${secret} ${resumption.id}`
+    this.#attempts.get(key)?.interrupt()
+    this.#attempts.set(key, resumption)
+
+    try {
+      return await this.#attemptTurns.run(key, () => this.#receiveCounted(secret, file, signal))
+    } finally {
+      if (this.#attempts.get(key) === resumption) this.#attempts.delete(key)
+    }
+  }
+
+  async #receiveCounted(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
     const names = parseUploadPath(file.name)
 
     const uploads = this.#underWay.get(secret) ?? new Set()
@@ -215,14 +239,14 @@ export class Receiving {
   }
 
   async #receive(secret: string, file: SentFile, progress: Upload, signal: AbortSignal): Promise<number> {
-    const { requireRoom, flushMounts, clock } = this.#deps
+    const { requireRoom, flushMounts, clock, log } = this.#deps
     const inbox = this.#requireWithinLimits(secret)
     const folder = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
     const path = [...(await this.#requireDirectory(secret, signal)), ...progress.names]
     await this.#requireShared(folder, path, progress, signal)
-    await requireRoom(progress.bytes)
 
     if (!file.content) {
+      await requireRoom(progress.bytes)
       await this.#addToTotals(secret, progress, 0)
       await flushMounts(folder, signal)
       await this.#addToFolder(secret, inbox, progress, undefined, signal)
@@ -232,8 +256,16 @@ export class Receiving {
     const { store } = folder
     using lease = store.lease('upload to a link', { isHeldNext: true })
     await using writer = store.writer(lease)
+    const change = (update: (inbox: Inbox) => PartialFile[]) => this.#changePartials(secret, update)
+    const { resumption } = file
+    const resumable = resumption && new ResumableUpload({ store, writer, change, log }, resumption, progress.bytes)
+    const storedBytes = (await resumable?.load(inbox, signal)) ?? 0
+    await requireRoom(progress.bytes - storedBytes)
+
     const content = this.#withLimitChecks(secret, file.content, progress)
-    const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { profile: defaultProfile, signal })
+    const adding =
+      resumable?.add(content, signal) ?? addStream({ writer }, content, { profile: defaultProfile, signal })
+    const { cid, dagBytes, sizeBytes } = await adding
     await writer.flush({ signal })
 
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
@@ -241,7 +273,24 @@ export class Receiving {
     const mtimeMs = uploadTimeOf(file.mtimeMs, clock.nowMs())
     await flushMounts(folder, signal)
     await this.#addToFolder(secret, inbox, progress, { cid, sizeBytes, dagBytes, mtimeMs }, signal)
+    await resumable?.discard().catch(logged(log, 'release a partial upload'))
     return sizeBytes
+  }
+
+  /** Returns the partials that the link had; undefined if it has ended. */
+  #changePartials(
+    secret: string,
+    update: (inbox: Inbox) => PartialFile[],
+  ): Promise<readonly PartialFile[] | undefined> {
+    return this.#rowTurns.run(async () => {
+      const link = this.#links.find(secret)
+      if (!link?.inbox) return undefined
+
+      const before = link.inbox.partials ?? []
+      const partials = update(link.inbox)
+      if (before.length + partials.length > 0) await this.#links.put({ ...link, inbox: { ...link.inbox, partials } })
+      return before
+    })
   }
 
   /** Throws NAME_INVALID for a path that the folder cannot have, or that would not reach its directory. */

@@ -39,6 +39,8 @@ export const guestLimits = {
 export const guestTimes = {
   /** A guest that neither asks nor reads for this long is dropped. Sending one block takes this long at 4 kB/s. */
   idleMs: 300_000,
+  /** A guest that takes longer to hash the beginning of an upload sends it all again, before it is dropped as idle. */
+  compareMs: 270_000,
   /** How long after its last visit a version can still be fetched, although the link shows a newer one. */
   resumeMs: 60_000,
   /** After this time a guest cannot return to such a version, however often it has visited. */

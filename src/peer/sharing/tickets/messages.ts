@@ -5,7 +5,8 @@
 // - `attributes`: lists of paths below the root, each answered with their modes and times. If the owner
 //   `takesReports`, an empty list announces a report instead. Only the last report is answered, with a receipt.
 // - `upload`: for each file its header, a receipt, and unless that refuses it, the bytes and a second receipt. A
-//   directory has only a header and a receipt.
+//   directory has only a header and a receipt. If the header has an `id`, a first receipt of 'ok' is followed by the
+//   beginning of the file that the owner has. If there is one, the guest answers whether it sends only the rest.
 import type { Abortable } from '../../../base/abort.ts'
 import { ByteReader, frameOf } from '../../../base/frames.ts'
 import { limits } from '../../../core/limits.ts'
@@ -95,7 +96,7 @@ const answer = rows('answer', 'kind', {
     addresses: maybe(toldAddresses),
   },
   /** Guests refuse an owner without `keepsPaths`, which would drop directories and times. */
-  ready: { keepsPaths: flag },
+  ready: { keepsPaths: flag, resumes: flag },
 })
 export type GuestAnswer = TypeOf<typeof answer>
 export type Shown = Extract<GuestAnswer, { kind: 'shown' }>
@@ -125,8 +126,16 @@ const fileHeader = row('file', {
   path: maybe(text('path', guestLimits.requestBytesMax)),
   mtimeMs: maybe(integer('time')),
   isDirectory: flag,
+  /** The same in each attempt at one file. Only for an owner that `resumes`, which those before 0.8.0 do not. */
+  id: maybe(text('ID', 64)),
 })
 export const fileHeaders = message(fileHeader, { refuse })
+
+/** The CID is that of these bytes as a file in the default profile. */
+const beginning = row('beginning', { cid: cid('CID'), sizeBytes: count('size') })
+export type Beginning = TypeOf<typeof beginning>
+export const resumeOffers = message(row('offer', { beginning: maybe(beginning) }), { refuse })
+export const resumeAnswers = message(row('answer', { continues: flag }), { refuse })
 
 const receipt = word('receipt', ['ok', 'name', 'full', 'ended', 'unavailable'])
 export type Receipt = TypeOf<typeof receipt>

@@ -7,6 +7,7 @@ import type { Uploaded, UploadOptions } from '../../../../api/tickets.ts'
 import { withDeadline } from '../../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../../base/errors.ts'
 import { Scope } from '../../../../base/scope.ts'
+import { addStream, discardingWriter } from '../../../../content/files/add/add.ts'
 import { FilesError } from '../../../../content/files/errors.ts'
 import {
   closeFile,
@@ -16,6 +17,9 @@ import {
   readAt,
   readFolder,
 } from '../../../../content/files/system/disk.ts'
+import { defaultProfile } from '../../../../content/files/unixfs/profiles.ts'
+import { sha256Text } from '../../../../core/block.ts'
+import type { Message } from '../../../../core/shapes.ts'
 import { counted } from '../../../../core/units.ts'
 import { ThrottledChannel } from '../../../../network/exchange/throttled-network.ts'
 import { leftOutOf, noOmissions, omissionsIn } from '../../../ground/local-paths/contents.ts'
@@ -23,7 +27,15 @@ import { NodeError } from '../../../home/errors.ts'
 import type { Outgoing } from '../../gate/outgoing.ts'
 import { isUnwantedKind, parseUploadPath } from '../../links/upload-path.ts'
 import { guestLimits, guestTimes } from '../limits.ts'
-import { Dialog, fileHeaders, type Receipt, receipts } from '../messages.ts'
+import {
+  type Beginning,
+  Dialog,
+  fileHeaders,
+  type Receipt,
+  receipts,
+  resumeAnswers,
+  resumeOffers,
+} from '../messages.ts'
 import { type GatherDeps, gatherFiles, type SendSource, type SentFiles } from '../owner/sent-files.ts'
 import { openUploadJournal, type UploadJournal } from './upload-journal.ts'
 import { type GuestDeps, interrupted, Visit } from './visit.ts'
@@ -62,6 +74,9 @@ export async function uploadFiles(
   return await new GuestUpload(deps, { visit, journal, files }, options).run()
 }
 
+/** Reads a file's bytes in this range. Throws FILE_CHANGED. */
+type ReadRange = (from: number, to: number) => AsyncGenerator<Uint8Array>
+
 interface UploadParts {
   visit: Visit
   journal: UploadJournal
@@ -77,6 +92,7 @@ class GuestUpload {
   readonly #failures: Error[] = []
   /** Undefined after a file that was broken off, since the owner still waits for its bytes. */
   #dialog: Dialog | undefined
+  #ownerResumes = false
 
   constructor(deps: GuestDeps, parts: UploadParts, options: UploadOptions) {
     this.#deps = deps
@@ -116,6 +132,7 @@ class GuestUpload {
         "the link's owner runs a potluck before 0.7.0, which keeps no directories or times; nothing is sent until the owner has upgraded",
       )
 
+    this.#ownerResumes = answer.resumes
     this.#dialog = new Dialog(new ThrottledChannel(dialog.channel, this.#deps.throttles))
     return this.#dialog
   }
@@ -160,7 +177,7 @@ class GuestUpload {
     const key = `${entry.target}\0${await this.#versionOf(entry)}`
     const hasArrived = journal.has(key)
     if (!hasArrived) {
-      const receipt = await this.#send(entry)
+      const receipt = await this.#send(entry, sha256Text(key, 'hex'))
       if (receipt !== 'ok') return receipt
       await journal.add(key)
     }
@@ -187,14 +204,14 @@ class GuestUpload {
   }
 
   /** Throws the best explanation of a failure: a cancellation, a local file, an ended ticket, or the network. */
-  async #send(entry: Entry): Promise<Receipt> {
+  async #send(entry: Entry, id: string): Promise<Receipt> {
     const dialog = await this.#connect()
 
     try {
-      if (!entry.isFolder) return await this.#sendFile(dialog, entry)
+      if (!entry.isFolder) return await this.#sendFile(dialog, entry, id)
 
-      await dialog.say(fileHeaders, { ...headerOf(entry), sizeBytes: 0, mtimeMs: undefined })
-      return await this.#nextReceipt(dialog)
+      await dialog.say(fileHeaders, { ...headerOf(entry), sizeBytes: 0, mtimeMs: undefined, id: undefined })
+      return await this.#hear(dialog, receipts)
     } catch (error) {
       this.#options.signal?.throwIfAborted()
       if (error instanceof FilesError) throw error
@@ -205,7 +222,7 @@ class GuestUpload {
     }
   }
 
-  async #sendFile(dialog: Dialog, entry: Entry): Promise<Receipt> {
+  async #sendFile(dialog: Dialog, entry: Entry, id: string): Promise<Receipt> {
     const { signal, onProgress } = this.#options
     const { path, target } = entry
     const descriptor = await openToRead(path)
@@ -214,16 +231,23 @@ class GuestUpload {
 
     const sentMs = Math.round(mtimeMs)
     const header = { ...headerOf(entry), sizeBytes: size, mtimeMs: Number.isSafeInteger(sentMs) ? sentMs : undefined }
-    await dialog.say(fileHeaders, header)
-    const headerReceipt = await this.#nextReceipt(dialog)
+    const isResumable = this.#ownerResumes && size > defaultProfile.chunkBytes
+    await dialog.say(fileHeaders, { ...header, id: isResumable ? id : undefined })
+    const headerReceipt = await this.#hear(dialog, receipts)
     if (headerReceipt !== 'ok') return headerReceipt
 
-    try {
-      for (let offset = 0; offset < size; offset += pieceBytes) {
-        const piece = await readAt(descriptor, path, offset, Math.min(pieceBytes, size - offset))
+    const read: ReadRange = async function* (from, to) {
+      for (let offset = from; offset < to; offset += pieceBytes) {
+        const piece = await readAt(descriptor, path, offset, Math.min(pieceBytes, to - offset))
         const isUnchanged = (await describeOpen(descriptor, path)).mtimeMs === mtimeMs
         if (!piece || !isUnchanged) throw new FilesError('FILE_CHANGED', `'${path}' changed while it was being sent`)
+        yield piece
+      }
+    }
 
+    try {
+      const offset = isResumable ? await this.#agreeOnOffset(dialog, read, size) : 0
+      for await (const piece of read(offset, size)) {
         const { byteLength } = piece
         await dialog.channel.write([piece], { signal })
         this.#result.size += byteLength
@@ -235,12 +259,36 @@ class GuestUpload {
       throw error
     }
 
-    return await this.#nextReceipt(dialog)
+    return await this.#hear(dialog, receipts)
   }
 
-  #nextReceipt(dialog: Dialog): Promise<Receipt> {
+  /** Continues what the owner has only if that is, byte for byte, how the file begins. */
+  async #agreeOnOffset(dialog: Dialog, read: ReadRange, size: number): Promise<number> {
+    const { beginning } = await this.#hear(dialog, resumeOffers)
+    if (!beginning) return 0
+
+    const continues = beginning.sizeBytes < size && (await this.#beginsWith(read, beginning))
+    await dialog.say(resumeAnswers, { continues })
+    return continues ? beginning.sizeBytes : 0
+  }
+
+  async #beginsWith(read: ReadRange, { cid, sizeBytes }: Beginning): Promise<boolean> {
+    const hash = (signal: AbortSignal) =>
+      addStream({ writer: discardingWriter }, read(0, sizeBytes), { profile: defaultProfile, signal })
+
+    try {
+      const own = await withDeadline(this.#deps.clock, guestTimes.compareMs, 'comparing', hash, this.#options)
+      return own.cid.equals(cid)
+    } catch (error) {
+      this.#options.signal?.throwIfAborted()
+      if (codeOf(error) !== 'TIMED_OUT') throw error
+      return false
+    }
+  }
+
+  #hear<T>(dialog: Dialog, kind: Message<T>): Promise<T> {
     const { signal } = this.#options
-    return withDeadline(this.#deps.clock, guestTimes.idleMs, 'the receipt', () => dialog.hear(receipts), { signal })
+    return withDeadline(this.#deps.clock, guestTimes.idleMs, 'the receipt', () => dialog.hear(kind), { signal })
   }
 
   /** One error that names the first failures. It keeps their code if they agree on one. */

@@ -1,7 +1,16 @@
 // Passes a guest's files to an upload link. The answer for each file, its *receipt*, has only the kind of a failure,
 // because the message may name local paths.
 import { codeOf } from '../../../../base/errors.ts'
-import { type Dialog, fileHeaders, guestAnswers, type Receipt, receipts } from '../messages.ts'
+import type { Resumption } from '../../links/partial-uploads.ts'
+import {
+  type Dialog,
+  fileHeaders,
+  guestAnswers,
+  type Receipt,
+  receipts,
+  resumeAnswers,
+  resumeOffers,
+} from '../messages.ts'
 import type { Offer } from './offer.ts'
 
 const pieceBytes = 64 * 1024
@@ -12,17 +21,33 @@ export async function receiveFiles(
   receive: NonNullable<Offer['receive']>,
   signal: AbortSignal,
 ): Promise<void> {
-  await dialog.say(guestAnswers, { kind: 'ready', keepsPaths: true })
+  await dialog.say(guestAnswers, { kind: 'ready', keepsPaths: true, resumes: true })
 
   while (!(await dialog.reader.atEnd())) {
-    const { name, sizeBytes, path, mtimeMs, isDirectory } = await dialog.hear(fileHeaders)
+    const { name, sizeBytes, path, mtimeMs, isDirectory, id } = await dialog.hear(fileHeaders)
     let unreadBytes = 0
 
-    // The link asks for the first bytes only once it has accepted the name and the size.
-    const content = async function* (): AsyncGenerator<Uint8Array> {
+    const accept = async (): Promise<void> => {
       await dialog.say(receipts, 'ok')
-
       unreadBytes = sizeBytes
+    }
+
+    const offer: Resumption['offer'] = async (beginning) => {
+      await accept()
+      await dialog.say(resumeOffers, { beginning })
+      if (!beginning) return false
+
+      const { continues } = await dialog.hear(resumeAnswers, { signal })
+      if (continues) unreadBytes -= beginning.sizeBytes
+      return continues
+    }
+    const interrupt = (): void => dialog.channel.abort(new Error('the file is being sent again'))
+    const resumption = id === undefined ? undefined : { id, offer, interrupt }
+
+    // The link makes its offer, or asks for the first bytes, only once it has accepted the name and the size.
+    const content = async function* (): AsyncGenerator<Uint8Array> {
+      if (!resumption) await accept()
+
       while (unreadBytes > 0) {
         const piece = await dialog.reader.exact(Math.min(unreadBytes, pieceBytes))
         unreadBytes -= piece.byteLength
@@ -30,7 +55,7 @@ export async function receiveFiles(
       }
     }
 
-    const file = isDirectory ? {} : { sizeBytes, mtimeMs, content: content() }
+    const file = isDirectory ? {} : { sizeBytes, mtimeMs, content: content(), resumption }
     const receipt = await receive({ name: path ?? name, ...file }, { signal }).then(
       (): Receipt => 'ok',
       (error: unknown) => receiptsByCode[codeOf(error) ?? ''] ?? 'unavailable',
