@@ -106,10 +106,17 @@ const getResult = object({
 })
 export type Got = TypeOf<typeof getResult>
 
+const declaredSize = optional(
+  count(
+    'for a directory: the bytes of all its blocks, as its links declare; unverified, and repeated content counts each time',
+  ),
+)
+
 const entry = object({
   name: text('name in the directory; with `recursive`, the path below the REF'),
   cid: text(),
   size: nullable(count(), 'content bytes; null for directories and non-UnixFS data'),
+  declaredSize,
   type: text(),
 })
 export type Entry = TypeOf<typeof entry>
@@ -127,6 +134,7 @@ const stat = object({
   cid: text(),
   type: word(['file', 'directory', 'symlink', 'node'], '`node` is anything that is not UnixFS, such as DAG-CBOR'),
   size: nullable(count(), 'content bytes; null for directories and nodes'),
+  declaredSize,
   local: flag('every block is on this machine'),
 })
 export type Stat = TypeOf<typeof stat>

@@ -160,7 +160,8 @@ const registerLs: Register = (parent) =>
       for await (const entry of peer.ls(ref, { recursive: flags.recursive === true, signal })) {
         const shown = oneLine(entry.name)
         const name = entry.type === 'directory' ? `${shown}/` : shown
-        const size = entry.size === null ? '-' : formatSize(entry.size)
+        const sizeBytes = entry.size ?? entry.declaredSize
+        const size = sizeBytes === undefined ? '-' : formatSize(sizeBytes)
         await output.result(entry, `${entry.cid}  ${size.padStart(10)}  ${name}`)
       }
     }),
@@ -190,7 +191,8 @@ const registerStat: Register = (parent) =>
     examples: ['potluck stat bafy…/notes.txt', 'potluck --json stat bafy… --offline'],
     action: onReadingPeer('stat', async ({ peer, output, signal }, [ref = ''], flags) => {
       const stat = await peer.stat(ref, { offline: flags.offline === true, signal })
-      const size = stat.size === null ? '' : `, ${formatSize(stat.size)}`
+      const declared = stat.declaredSize === undefined ? '' : `, ${formatSize(stat.declaredSize)} as declared`
+      const size = stat.size === null ? declared : `, ${formatSize(stat.size)}`
       const where = `${stat.local ? 'complete' : 'not complete'} on this machine`
       await output.result(stat, `${stat.cid}  ${stat.type}${size}, ${where}`)
     }),
@@ -200,7 +202,7 @@ const registerFind: Register = (parent) =>
   define(parent, {
     name: 'find',
     args: '<ref>',
-    summary: 'list providers and how each was found: own (this peer), ring (replica holders), peers, dht or hub',
+    summary: 'list providers and how each was first found: own (this peer), ring (replica holders), peers, dht or hub',
     examples: ['potluck find bafy…', 'potluck --json find bafy…'],
     action: onPeer(async ({ peer, output, signal }, [ref = ''], _flags) => {
       let count = 0

@@ -79,5 +79,6 @@ test('stat fetches only the path, and nothing when it is offline', async () => {
   await assert.rejects(second.stat('site', { offline: true }), { code: 'NOT_FOUND' })
   assert.partialDeepStrictEqual(await second.stat('site/large'), { type: 'file', size: 1_100_000, local: false })
   await second.pinAdd(cid)
-  assert.deepEqual(await second.stat('site', { offline: true }), { cid, type: 'directory', size: null, local: true })
+  const { declaredSize: _, ...site } = await second.stat('site', { offline: true })
+  assert.deepEqual(site, { cid, type: 'directory', size: null, local: true })
 })

@@ -108,3 +108,18 @@ test('in a cluster, the capacity does not limit what a member adds itself', asyn
   await using member = await open('member', { network: 'private', capacity: 1e6 })
   assert.equal((await member.add(randomBytes(2e6))).size, 2e6)
 })
+
+test('ls and stat tell how large a directory is before it is fetched, and find lists its author once', async () => {
+  await using peer = await open('asking', { bootstrap })
+  const { cid: empty } = await author.add(await mkdtemp(join(top, 'empty-')))
+  const { cid } = await author.dir.edit(empty, [{ put: 'tables/a.csv', content: randomBytes(2e6) }])
+
+  const [tables] = await Array.fromAsync(peer.ls(cid))
+  const stat = await peer.stat(`${cid}/tables`)
+  assert.deepEqual([tables.size, stat.size, stat.declaredSize, stat.local], [null, null, tables.declaredSize, false])
+  assert.ok(stat.declaredSize > 2e6 && stat.declaredSize < 2e6 + 1_000)
+
+  await author.provide(cid)
+  const found = (await Array.fromAsync(peer.find(cid))).filter(({ peerId }) => peerId === author.identity().peerId)
+  assert.equal(found.length, 1)
+})

@@ -9,6 +9,7 @@ import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
 import { levelsMax, slotDigits } from '../unixfs/hamt.ts'
+import { declaredDagBytes } from '../unixfs/links.ts'
 import { type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
 import { type Expanded, walk } from './walk.ts'
 
@@ -21,6 +22,8 @@ export interface Entry {
   type: ContentType
   /** Bytes of content, as the entry's root block claims; undefined for directories and nodes that are not UnixFS. */
   sizeBytes: number | undefined
+  /** Only for a directory: see `declaredSizeOf`. */
+  declaredBytes?: number
 }
 
 export interface ListOptions extends Abortable {
@@ -57,8 +60,10 @@ export async function* listDirectory(
       if (item.kind === 'shard') return { below: itemsIn(block, item) }
 
       const entry = { name: item.path, cid: item.cid, ...contentOf(unixfsOf(block)) }
-      if (entry.type !== 'directory' || !recursive) return { gives: [entry] }
-      return { gives: [entry], below: itemsInSubdirectory(block, item) }
+      if (entry.type !== 'directory') return { gives: [entry] }
+
+      const gives = [{ ...entry, declaredBytes: declaredSizeOf(block) }]
+      return recursive ? { gives, below: itemsInSubdirectory(block, item) } : { gives }
     },
   }
 
@@ -122,6 +127,11 @@ export function contentOf(node: UnixfsNode): { type: ContentType; sizeBytes: num
     case 'node':
       return { type: 'node', sizeBytes: undefined }
   }
+}
+
+/** The size of all of a directory's blocks, as its root claims. A stranger's links may claim any size. */
+export function declaredSizeOf(directory: Block): number {
+  return Math.min(declaredDagBytes(directory), Number.MAX_SAFE_INTEGER)
 }
 
 /** Where a block is in the tree of directories. */

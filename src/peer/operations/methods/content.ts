@@ -27,6 +27,7 @@ import { isForGuest } from '../../../core/input/pasted-message.ts'
 import type { Passing } from '../../../core/ports.ts'
 import { fetchingAndWriting, type Progress } from '../../../core/progress.ts'
 import { lastName } from '../../../core/ref.ts'
+import { eachPeerOnce } from '../../../network/routing/each-peer-once.ts'
 import { attributesOfRef } from '../../ground/folders/ref-attributes.ts'
 import { oldVersionOf, type Source, writeContent } from '../../ground/reading/content.ts'
 import type { KeyOptions, Reading } from '../../ground/reading/reading.ts'
@@ -204,8 +205,10 @@ async function* list(reading: Reading, ref: string, options: ListOptions): Async
   yield* reading.stream(ref, 'ls', options, async function* (content, resolved, signal) {
     const target = await resolvePath(content, resolved, { signal })
 
-    for await (const { name, cid, sizeBytes, type } of listDirectory(content, target.cid, { recursive, signal })) {
-      yield { name, cid: cid.toString(), size: sizeBytes ?? null, type }
+    const entries = listDirectory(content, target.cid, { recursive, signal })
+    for await (const { name, cid, sizeBytes, declaredBytes, type } of entries) {
+      const declared = declaredBytes !== undefined && { declaredSize: declaredBytes }
+      yield { name, cid: cid.toString(), size: sizeBytes ?? null, ...declared, type }
     }
   })
 }
@@ -231,7 +234,7 @@ async function* find(
     if (space) return
 
     let isFound = false
-    for await (const { peer, addresses, via } of findProviders(root, { signal })) {
+    for await (const { peer, addresses, via } of eachPeerOnce(findProviders(root, { signal }))) {
       isFound = true
       yield { peerId: peer, addresses, via }
     }

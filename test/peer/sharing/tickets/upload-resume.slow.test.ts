@@ -33,6 +33,13 @@ async function interrupt(t, path, ticket) {
   receive.mock.restore()
 }
 
+/** Returns the newest ticket, with the owner's new address. */
+async function restartOwner() {
+  await owner.stop()
+  await owner.start()
+  return (await Array.fromAsync(owner.peer.links.list())).at(-1).ticket
+}
+
 async function assertArrives(path, bytes) {
   const { cid } = await owner.peer.add(bytes, { onlyHash: true })
   await eventually(`${path} is there`, () => owner.read(path) !== undefined)
@@ -41,18 +48,16 @@ async function assertArrives(path, bytes) {
 }
 
 for (const [seed, folder] of ['album', 'diary'].entries())
-  test(`an upload to ${folder} resumes after a collection and a restart`, async (t) => {
+  test(`an upload to ${folder} resumes after a restart and a collection`, async (t) => {
     const ticket = await ticketFor(folder)
     const bytes = bytesOf(sizeBytes, seed + 1)
     const path = guest.write(`${folder}.bin`, bytes)
 
     await interrupt(t, path, ticket)
     await assert.rejects(owner.peer.stat(`${folder}/${folder}.bin`), { code: 'PATH_NOT_FOUND' })
+    const renewed = await restartOwner()
     await owner.peer.rpc.deps.store.gc()
-    await owner.stop()
-    await owner.start()
 
-    const renewed = (await Array.fromAsync(owner.peer.links.list())).at(-1).ticket
     const { size } = await guest.peer.sendTo(path, renewed)
     assert.ok(size < sizeBytes && size % MiB === 0, `${size} bytes were sent`)
     await assertArrives(`${folder}/${folder}.bin`, bytes)
@@ -78,8 +83,10 @@ test('an upload starts over if the owner has freed its space', async (t) => {
   const bytes = bytesOf(sizeBytes, 4)
   await interrupt(t, guest.write('freed.bin', bytes), ticket)
 
+  // The restart ends the folder's leases, which would protect the blocks.
+  const renewed = await restartOwner()
   await owner.peer.gc()
-  assert.equal((await guest.peer.sendTo(guest.at('freed.bin'), ticket)).size, sizeBytes)
+  assert.equal((await guest.peer.sendTo(guest.at('freed.bin'), renewed)).size, sizeBytes)
   await assertArrives('album/freed.bin', bytes)
 })
 
