@@ -27,6 +27,11 @@ export function newNameTag(name: string, version: string, random: Random): strin
   return prefixOfVersion(name, version) + unique.slice(0, 5)
 }
 
+/** The tag of the requests of a followed IPNS name. No hash of a name begins with `+`. */
+export function followTagOf(followId: string): string {
+  return `${marker}+${hashOf(followId, 12)}`
+}
+
 /** The tag of a request whose expiry came together with this name, and so does not wait for it. */
 export function expiryTagOf(name: string): string {
   return `=${hashOf(name.normalize('NFC'), 8)}`

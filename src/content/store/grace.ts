@@ -1,6 +1,7 @@
 // Blocks that no root keeps yet, but that somebody is counting on: acknowledged writes that await their pin, and what an
 // unfinished fetch has brought. Automatic collections spare them for a *grace period*. It ends early only if the user
-// requests a collection, or if the disk has no room for something else.
+// requests a collection, or if the disk has no room for something else. A released version of a followed name has one
+// too, which only the lack of room ends early.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -33,6 +34,8 @@ export interface KeptBeside {
 /** A time at the start of a row's key, so that the rows sort by it. */
 const sortable = (ms: number): string => String(Math.floor(ms)).padStart(16, '0')
 
+const rowOf = (text: string): string => Buffer.from(sha256(Buffer.from(text))).toString('base64url')
+
 export class Grace {
   beside: KeptBeside | undefined
   readonly #deps: GraceDeps
@@ -40,17 +43,20 @@ export class Grace {
   readonly #writes: TransactionalTable
   /** By purpose and root: the end of a fetch's grace period, and its root. */
   readonly #fetches: TransactionalTable
+  /** By root: the same for released versions. */
+  readonly #released: TransactionalTable
   #rowCount = 0
 
   constructor(deps: GraceDeps) {
     this.#deps = deps
     this.#writes = new CatalogTable(deps.catalog, 'grace-writes')
     this.#fetches = new CatalogTable(deps.catalog, 'grace-fetches')
+    this.#released = new CatalogTable(deps.catalog, 'grace-released')
     if (!this.isEmpty) this.detachFromLeases()
   }
 
   get isEmpty(): boolean {
-    return !hasRows(this.#writes) && !hasRows(this.#fetches) && !this.beside?.bytes
+    return !hasRows(this.#writes) && !hasRows(this.#fetches) && !hasRows(this.#released) && !this.beside?.bytes
   }
 
   /** About how much `end` and a collection would free. */
@@ -63,7 +69,8 @@ export class Grace {
     const nowMs = this.#deps.clock.nowMs()
     if (hasRows(this.#writes, { to: sortable(nowMs) })) return true
 
-    for (const [, value] of this.#fetches.range({})) if (decodeFetch(value).untilMs <= nowMs) return true
+    for (const table of [this.#fetches, this.#released])
+      for (const [, value] of table.range({})) if (decodeFetch(value).untilMs <= nowMs) return true
     return false
   }
 
@@ -83,16 +90,15 @@ export class Grace {
 
   /** The row is committed with the fetch's first blocks, so that it also covers a crash. */
   beginFetch(purpose: string, root: CID): UnfinishedFetch {
-    const { catalog, clock, log } = this.#deps
-    const row = Buffer.from(sha256(Buffer.from(`${root} ${purpose}`))).toString('base64url')
+    const { catalog, log } = this.#deps
+    const row = rowOf(`${root} ${purpose}`)
     const earlier = this.#fetches.get(row)
 
     const set = (value: Uint8Array | undefined): Promise<void> =>
       this.#fetches
         .write([value ? { put: row, value } : { delete: row }], { isDeferred: true })
         .catch(logged(log, 'note an unfinished fetch'))
-    const renew = (): Promise<void> =>
-      set(Buffer.concat([varintBytes(Math.floor(clock.nowMs()) + storeTimes.fetchGraceMs), root.bytes]))
+    const renew = (): Promise<void> => set(this.#periodFromNow(root))
 
     const begun = renew()
     return {
@@ -108,6 +114,17 @@ export class Grace {
     }
   }
 
+  /** Call before a root is released, and not during a collection. `ownBytes` are those that no other root keeps. */
+  async spareReleased(root: CID, ownBytes: number): Promise<void> {
+    this.#deps.catalog.counts.graceBytes += ownBytes
+    await this.#released.write([{ put: rowOf(`${root}`), value: this.#periodFromNow(root) }])
+    this.detachFromLeases()
+  }
+
+  #periodFromNow(root: CID): Uint8Array {
+    return Buffer.concat([varintBytes(Math.floor(this.#deps.clock.nowMs()) + storeTimes.fetchGraceMs), root.bytes])
+  }
+
   /** Starts a new generation. Later leases would otherwise protect the blocks too, and could not displace them. */
   detachFromLeases(): void {
     this.#deps.catalog.generation++
@@ -115,6 +132,12 @@ export class Grace {
 
   /** Ends all grace periods. */
   async end(): Promise<void> {
+    await this.endUnfinished()
+    await deleteRows(this.#released, rowBatches(this.#released))
+  }
+
+  /** Ends those of writes and fetches. */
+  async endUnfinished(): Promise<void> {
     await this.beside?.end()
     for (const table of [this.#writes, this.#fetches]) await deleteRows(table, rowBatches(table))
   }
@@ -135,10 +158,12 @@ export class Grace {
     }
 
     const fetched = new MarkPhase(deps, hash, { signal })
-    for (const [row, value] of [...rowBatches(this.#fetches)].flat()) {
-      const { untilMs, root } = decodeFetch(value)
-      if (untilMs <= nowMs) await deleteUnlessRenewed(this.#fetches, row, value)
-      else await fetched.mark({ cid: root, recursive: true, isNamed: true }, false)
+    for (const table of [this.#fetches, this.#released]) {
+      for (const [row, value] of [...rowBatches(table)].flat()) {
+        const { untilMs, root } = decodeFetch(value)
+        if (untilMs <= nowMs) await deleteUnlessRenewed(table, row, value)
+        else await fetched.mark({ cid: root, recursive: true, isNamed: true }, false)
+      }
     }
 
     return (key) => written.has(key) || fetched.isMarked(key)

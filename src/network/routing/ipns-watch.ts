@@ -11,9 +11,9 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Ipns } from './ipns.ts'
 
 /** The bounds on the time between lookups. The publisher chooses the TTL, and must not be able to overload a reader. */
-const poll = { leastMs: 10_000, mostMs: 60_000 }
+export const pollBounds = { leastMs: 10_000, mostMs: 60_000 }
 /** The pause after a lookup that found no valid record. */
-const retry = { firstMs: 1_000, mostMs: poll.mostMs }
+const retry = { firstMs: 1_000, mostMs: pollBounds.mostMs }
 
 type Resolver = Pick<Ipns, 'resolve' | 'published'>
 
@@ -74,7 +74,7 @@ export async function* watchIpns(deps: IpnsWatchDeps, name: PeerId, signal: Abor
 }
 
 function pollMs({ ttlMs }: IpnsRecord): number {
-  return Math.min(Math.max(ttlMs, poll.leastMs), poll.mostMs)
+  return Math.min(Math.max(ttlMs, pollBounds.leastMs), pollBounds.mostMs)
 }
 
 /** A publisher that has lost its state starts again at a low sequence, which counts once the last record has expired. */

@@ -126,14 +126,14 @@ async function renameAsOwn(path: string): Promise<string> {
   }
 }
 
-/** Deletes what went to the trash before this time. */
-export async function emptyTrash(top: string, beforeMs: number): Promise<void> {
+/** Deletes what went to the trash before this time, and not before `fromMs`. */
+export async function emptyTrash(top: string, beforeMs: number, { fromMs = 0 } = {}): Promise<void> {
   const trash = trashOf(top)
   if (!(await describe(trash))?.isDirectory()) return
 
   for (const { name } of (await readFolder(trash)).entries) {
     const trashedMs = Date.parse(name.replaceAll('_', ':'))
-    if (trashedMs < beforeMs) await removeUnedited(join(trash, name), trashedMs)
+    if (trashedMs >= fromMs && trashedMs < beforeMs) await removeUnedited(join(trash, name), trashedMs)
   }
 }
 

@@ -341,7 +341,7 @@ function unreadableIn({ unreadable }: Shown, top: string): MissingEntries {
 }
 
 /** Makes `root` the last of the bases. If there would be too many, it replaces the one that was last. */
-function withBase(bases: FollowRow['bases'], root: CID): FollowRow['bases'] {
+export function withBase(bases: FollowRow['bases'], root: CID): FollowRow['bases'] {
   const otherBases = bases.filter((base) => !root.equals(base))
   return [...otherBases.slice(0, guestLimits.basesMax - 1), root]
 }

@@ -19,7 +19,7 @@ import { followDirectory } from '../../../../content/files/write/temporary.ts'
 import { type WriteOptions, writeTo } from '../../../../content/files/write/write.ts'
 import { codecs, sha256Text } from '../../../../core/block.ts'
 import { limits } from '../../../../core/limits.ts'
-import type { ReferencedFile } from '../../../../core/ports.ts'
+import type { BlockStore, Lease, ReferencedFile } from '../../../../core/ports.ts'
 import type { Reporting } from '../../../../core/progress.ts'
 import type { GuestDownload } from '../guest/download.ts'
 import type { GuestStore } from '../guest/guest-store.ts'
@@ -46,13 +46,22 @@ interface Staged {
 }
 
 /** Adds what it cannot write to `versions.missing`. */
-export async function stageChanges(deps: StageDeps, versions: Versions, changes: readonly Change[]): Promise<Staged> {
+export function stageChanges(deps: StageDeps, versions: Versions, changes: readonly Change[]): Promise<Staged> {
+  return stageWith((byStagedName) => writeStaged(deps, versions, changes, byStagedName), versions, changes)
+}
+
+/** `write` puts the entries into the staging directory under these names, and returns their size. */
+export async function stageWith(
+  write: (changesByStagedName: ReadonlyMap<string, Change>) => Promise<number>,
+  versions: Versions,
+  changes: readonly Change[],
+): Promise<Staged> {
   const { top, missing } = versions
   const downloads = changes.filter(({ after, source, isBareDirectory }) => after && !source && !isBareDirectory)
   const changesByStagedName = new Map(downloads.map((change) => [stagedNameOf(change), change]))
   if (downloads.length === 0) return { sizeBytes: 0, ready: changes, keepsEarlier: false }
 
-  const outcome = await writeStaged(deps, versions, changes, changesByStagedName).catch((error: unknown) => {
+  const outcome = await write(changesByStagedName).catch((error: unknown) => {
     if (error instanceof IncompleteError) return error.missing
     throw error
   })
@@ -80,6 +89,19 @@ export async function stageChanges(deps: StageDeps, versions: Versions, changes:
   return { sizeBytes: 0, ready, keepsEarlier: removals.length < replacements.length }
 }
 
+/** Builds a DAG directory with one entry for each change, so that all of them can be written as one tree. */
+export async function putStagingTree(
+  store: Pick<BlockStore, 'writer'>,
+  changesByStagedName: ReadonlyMap<string, Change>,
+  { lease, signal }: { lease: Lease; signal: AbortSignal },
+): Promise<CID> {
+  await using writer = store.writer(lease)
+  const links = Array.from(changesByStagedName, ([name, { after }]) => packed({ ...after!, name }))
+  const { cid } = await putDirectory({ profile: defaultProfile, writer }, links)
+  await writer.flush({ signal })
+  return cid
+}
+
 /** Returns the size of what it has staged. */
 async function writeStaged(
   { store, pieces, download, random, onProgress }: StageDeps,
@@ -89,12 +111,8 @@ async function writeStaged(
 ): Promise<number> {
   const { content, signal } = download
 
-  // Build a DAG directory with one entry for each change, so that all of them can be downloaded as one tree.
   using lease = store.lease('staging')
-  await using writer = store.writer(lease)
-  const links = Array.from(changesByStagedName, ([name, { after }]) => packed({ ...after!, name }))
-  const { cid } = await putDirectory({ profile: defaultProfile, writer }, links)
-  await writer.flush({ signal })
+  const cid = await putStagingTree(store, changesByStagedName, { lease, signal })
 
   // Tell the store which blocks it can read from the existing files.
   await store.references.add(await Array.fromAsync(earlierFiles(versions, changes)))
