@@ -197,7 +197,7 @@ export const contentOperations = {
       preserveMode: optional(flag('restore stored permissions; default: only for a ticket')),
       preserveMtime: optional(flag('restore stored modification times; default: only for a ticket')),
       password: optional(text('the password of a ticket')),
-      follow: optional(flag('with a ticket: keep the directory current from now on')),
+      follow: optional(flag('with a ticket or an IPNS name: keep the directory current from now on')),
       pin: optional(flag('also pin the content, so that this peer keeps and offers it; not with a ticket')),
       reference: optional(flag('with `pin`: reference the written files instead of storing a second copy')),
       ...bounded,

@@ -208,6 +208,7 @@ export const pinOperations = {
       ...pinning,
       ...fromPublic,
       background: optional(flag('return at once, and keep trying, also after a restart; `pinList` shows the progress')),
+      follow: optional(flag('with an IPNS name: from now on, replace the pin by each new version')),
     },
     result: pin,
   }),

@@ -25,12 +25,14 @@ export const registerPins: Register = (parent) => {
       ...pinFlags,
       publicFlag,
       ['--background', "return at once, and keep trying, also after a restart; see 'pin ls'"],
+      ['--follow', "with an IPNS name: replace the pin by each new version; see 'follow ls'"],
     ],
     examples: [
       'potluck pin add bafy…',
       'potluck pin add bafy… --copies 3 --wait 2     return when two members hold it',
       'potluck pin add team/handbook --expires 30d',
       'potluck pin add bafy… --background            wait for a peer that has it',
+      'potluck pin add /ipns/k51… --follow           keep the newest version',
     ],
     async action(context, refs, flags) {
       const { output, signal } = context
@@ -38,6 +40,7 @@ export const registerPins: Register = (parent) => {
         ...pinOptionsOf(flags, output, refs.length),
         public: flags.public as true | undefined,
         background: flags.background as true | undefined,
+        follow: flags.follow as true | undefined,
       }
 
       await using peer = await context.runningPeer()
@@ -46,6 +49,7 @@ export const registerPins: Register = (parent) => {
         const finished = pinOptions.wait === undefined ? 'pinned' : copiesText(pinned)
         await output.result(pinned, `${oneLine(pinned.cid)}  ${pinOptions.background ? 'queued' : finished}`)
         if (pinned.note) output.say(pinned.note)
+        if (pinOptions.follow) output.say(`the peer pins each new version; '${commands.followRm(ref)}' ends that`)
       }
 
       if (pinOptions.background)

@@ -51,7 +51,7 @@ const registerGet: Register = (parent) =>
       maxSizeFlag,
       publicFlag,
       ['--password', 'with a ticket: read its password from a prompt, or the first line of stdin if that is free'],
-      ['--follow', 'with a ticket: keep the directory current; without a running peer, until interrupted'],
+      ['--follow', 'keep the directory current with an IPNS name or a ticket; the latter needs no running peer'],
     ],
     examples: [
       'potluck get bafy… -o photos',
@@ -60,6 +60,7 @@ const registerGet: Register = (parent) =>
       'potluck get team/site -o /srv/site --overwrite --delete     update a mirror',
       'potluck get team/site -o /srv/site --since bafy…             the same, at the cost of the change',
       'potluck get /ipns/k51…/2024',
+      'potluck get /ipns/k51… -o data --follow --max-size 5GB       keep it at the newest version',
       'potluck get potluckticket1-…                                 what another person has sent',
       'potluck receive - -o - < ticket.txt | tar x                  a ticket from stdin, its file to stdout',
     ],
@@ -92,11 +93,12 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
     throw new NodeError('REQUEST_INVALID', '--public needs a file or directory as output')
   if (target !== 'place' && flags.pin)
     throw new NodeError('REQUEST_INVALID', '--pin needs a file or directory as output')
+  if (target !== 'place' && flags.follow) throw new NodeError('REQUEST_INVALID', '--follow needs a directory as output')
   if (target !== 'place' && flags.since !== undefined)
     throw new NodeError('REQUEST_INVALID', '--since needs a directory as output')
 
   // A reading peer may have a temporary home directory, which would lose the pin.
-  await using peer = await (flags.pin ? context.anyPeer('get') : context.readingPeer('get'))
+  await using peer = await (flags.pin || flags.follow ? context.anyPeer('get') : context.readingPeer('get'))
   if (target !== 'place') {
     const content = peer.cat(ref, { signal, onProgress: output.progress })
     const size = await writeToStream(output, { path, target }, content)
@@ -109,7 +111,8 @@ async function get(context: Context, words: string[], flags: Record<string, unkn
     if (signal.aborted && process.stderr.isTTY && !flags.public)
       output.say('the data fetched so far is kept; run the same command to resume')
   })
-  await reportGot(output, got, { suggestsSince: flags.since === undefined })
+  await reportGot(output, got, { suggestsSince: flags.since === undefined && !flags.follow })
+  if (flags.follow) output.say(`the peer keeps it current; '${commands.followRm(got.path)}' ends that`)
   if (got.pinned === false)
     output.say(
       `this copy is not announced; to keep it and offer it to others, run '${commands.pinAdd(ref)}', or repeat with --pin`,
@@ -120,6 +123,7 @@ function writeOptionsOf(flags: Record<string, unknown>) {
   return {
     overwrite: flags.overwrite === true,
     ...(flags.public === true && { public: true }),
+    ...(flags.follow === true && { follow: true }),
     ...(flags.pin === true && { pin: true }),
     ...(flags.reference === true && { reference: true }),
     ...(flags.delete === true && { delete: true }),

@@ -92,7 +92,7 @@ export class StoreMaintenance {
       if (!options.keepsFetched) cache.fetched.shrinkTo(0)
       if (isRequested) {
         cache.recent.shrinkTo(0)
-        await this.#store.grace.end()
+        await this.#store.grace.endUnfinished()
       }
 
       // Three parts wrap the collection, listed from the innermost to the outermost:

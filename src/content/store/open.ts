@@ -359,6 +359,12 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.grace.beginFetch(purpose, root)
   }
 
+  /** Keeps a DAG for a week after its root is released, unless the disk needs the room. See `Grace`. */
+  spareReleased(root: CID, ownBytes: number): Promise<void> {
+    // A running collection has read the grace periods already, and may still find the root gone.
+    return this.#maintenance.alone(() => this.grace.spareReleased(root, ownBytes))
+  }
+
   writer(lease: Lease): BlockWriter {
     const leased = lease as StoreLease
     if (!this.#leases.has(leased)) throw new Error('cannot create a block writer: its lease has ended')

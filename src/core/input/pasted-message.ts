@@ -1,6 +1,8 @@
 // Recognizes tickets and invites in text that has passed through mail or chat programs. An *invite* lets a machine join
 // a cluster. A *ticket* lets another person's potluck, a guest, use one shared link. Pure.
+
 import { limits } from '../limits.ts'
+import { isIpnsPath } from './pasted-ref.ts'
 
 /**
  * Matches the start of a ticket: `potluckticket`, the format's version, which it captures, and any kind of dash. It
@@ -19,7 +21,8 @@ export function hasInvite(message: string): boolean {
 
 /** True if `get` must read its argument as a ticket, if only to explain that it is none. */
 export function isForGuest(ref: string, { follow, password }: { follow?: unknown; password?: unknown }): boolean {
-  return follow === true || password !== undefined || hasTicket(ref) || hasInvite(ref)
+  const followsTicket = follow === true && !isIpnsPath(ref)
+  return followsTicket || password !== undefined || hasTicket(ref) || hasInvite(ref)
 }
 
 /** Quoted-printable's soft line breaks, HTML's optional breaks, and invisible characters. */

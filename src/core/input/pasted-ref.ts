@@ -32,6 +32,11 @@ export function normalizeRef(text: string): string {
   return gatewayRef(cleaned) ?? text
 }
 
+/** True if the text begins with an IPNS name in any of the known forms. The name itself is not checked. */
+export function isIpnsPath(text: string): boolean {
+  return /^(\/ipns\/|ipns:\/\/)/.test(normalizeRef(text))
+}
+
 /** The REF in a gateway's URL, or undefined if the text is not such a URL. */
 function gatewayRef(text: string): string | undefined {
   const [, scheme, host = '', encodedPath = ''] = urlParts.exec(text) ?? []

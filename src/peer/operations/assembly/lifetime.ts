@@ -47,6 +47,7 @@ export class Lifetime {
     publicNames.start(this.#scope)
     await publishing.start(this.#scope)
     await tickets.start(this.#scope)
+    this.#parts.nameFollows.start(this.#scope)
     mounts.resume()
   }
 

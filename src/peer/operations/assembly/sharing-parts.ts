@@ -4,6 +4,7 @@ import type { Reading } from '../../ground/reading/reading.ts'
 import { mountTimes } from '../../mounts/limits.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
+import { NameFollows } from '../../public/follow/name-follows.ts'
 import type { PublicNames } from '../../public/ipns/public-names.ts'
 import { Publishing } from '../../public/publishing/publishing.ts'
 import { SharingGate } from '../../sharing/gate/gate.ts'
@@ -17,6 +18,7 @@ export interface SharingParts {
   opening: LinkReachability
   links: Links
   tickets: Tickets
+  nameFollows: NameFollows
   publishing: Publishing
 }
 
@@ -95,5 +97,8 @@ export function assembleSharing(
     log,
   })
 
-  return { opening, links, tickets, publishing }
+  const ticketFollows = () => tickets.follows.list()
+  const nameFollows = new NameFollows({ ports, state, operations, reading, ticketFollows })
+
+  return { opening, links, tickets, nameFollows, publishing }
 }

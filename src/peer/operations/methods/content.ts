@@ -43,7 +43,10 @@ import { pinWritten, requireNoPrivateFolder } from '../get-pinned.ts'
 import { importContent } from '../import-car.ts'
 import { stat } from '../stat.ts'
 
-type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'tickets'>
+type Deps = Pick<
+  PeerParts,
+  'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'tickets' | 'nameFollows'
+>
 type ListOptions = LongOptions & { recursive?: boolean | undefined }
 
 export interface ContentMethods extends Pick<Peer, 'stat'> {
@@ -109,12 +112,13 @@ function importCar(deps: Deps, car: AsyncIterable<Uint8Array>, options: ImportOp
 }
 
 async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
-  const { ports, state, reading, tickets } = deps
+  const { ports, state, reading, tickets, nameFollows } = deps
   const { since } = given
   const { store, environment, clock, random } = ports
   const requirePlace = async (path: string): Promise<void> => {
     await requireNoMount({ store, environment }, path, 'write it elsewhere and copy it in')
     if (given.pin) await requireNoPrivateFolder(store, path)
+    if (given.follow) nameFollows.requireUnfollowed(path)
   }
 
   const pinConflict = pinConflictOf(ref, given)
@@ -123,6 +127,7 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
 
   // A ticket gives access to a link of another person's potluck, and is fetched from there.
   if (isForGuest(ref, given)) return await tickets.get(ref, { ...given, requirePlace })
+  if (given.follow) return await nameFollows.get(ref, given)
 
   const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
   const table = store.table('written')

@@ -14,7 +14,10 @@ import { pinRef } from '../pin-ref.ts'
 import { peerTrash } from '../trash.ts'
 import { verifyStore } from '../verify.ts'
 
-type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'monitor'>
+type Deps = Pick<
+  PeerParts,
+  'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'monitor' | 'nameFollows'
+>
 
 export interface PinMethods extends Pick<Peer, 'pinSet' | 'pinRemove' | 'pinRestore' | 'pinList' | 'pinOrphans'> {
   pinAdd(ref: string, options?: PinOptions & KeyOptions & ResolvedListener): Promise<PinInfo>
@@ -24,7 +27,7 @@ export interface PinMethods extends Pick<Peer, 'pinSet' | 'pinRemove' | 'pinRest
 
 /** `rpc` has the queue of pin requests, in which background pins wait. */
 export function pinMethods(parts: Deps, rpc: () => Rpc): PinMethods {
-  const { ports, state, operations, reading, replacements, thumbnails, monitor } = parts
+  const { ports, state, operations, reading, replacements, thumbnails, monitor, nameFollows } = parts
   const { store, environment } = ports
   const { online, needMember, needFolders, pinning } = state
   const requests = () => rpc().storedRequests()
@@ -34,6 +37,7 @@ export function pinMethods(parts: Deps, rpc: () => Rpc): PinMethods {
   return {
     pinAdd: (ref, options = {}) =>
       operations.run(options, async (signal) => {
+        if (options.follow) return await nameFollows.pinAdd(ref, { ...options, signal })
         if (options.background) return await (await rpc().requests()).addBackground(ref, { ...options, signal })
 
         const deps = { ports, state, operations, reading }
@@ -42,7 +46,7 @@ export function pinMethods(parts: Deps, rpc: () => Rpc): PinMethods {
       }),
 
     pinSet: (ref, options) => setPinCopies({ operations, reading, pinning, online }, ref, options),
-    pinRemove,
+    pinRemove: (ref, options = {}) => nameFollows.aroundUnpin(ref, options, (pinned) => pinRemove(pinned, options)),
     pinRestore,
     pinList,
 

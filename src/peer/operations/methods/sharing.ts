@@ -9,15 +9,25 @@ export type SharingMethods = Pick<
   'send' | 'sendTo' | 'follows' | 'publish' | 'publishAll' | 'publishList' | 'unpublish' | 'provide'
 >
 
-type Deps = Pick<PeerParts, 'tickets' | 'publishing' | 'state' | 'operations' | 'reading'>
+type Deps = Pick<PeerParts, 'tickets' | 'nameFollows' | 'publishing' | 'state' | 'operations' | 'reading'>
 
 export function sharingMethods(deps: Deps): SharingMethods {
-  const { tickets, publishing } = deps
+  const { tickets, nameFollows, operations, publishing } = deps
 
   return {
     send: (path, options) => tickets.send(path, options),
     sendTo: (path, ticket, options) => tickets.sendTo(path, ticket, options),
-    follows: tickets.follows,
+    follows: {
+      list: (options = {}) =>
+        operations.stream(options, async function* (signal) {
+          yield* tickets.follows.list({ signal })
+          yield* nameFollows.list()
+        }),
+      remove: (path, options = {}) =>
+        operations.run(options, async (signal) => {
+          return (await nameFollows.remove(path, { signal })) ?? (await tickets.follows.remove(path, { signal }))
+        }),
+    },
 
     publish: (ref, options) => publishing.publish(ref, options),
     publishAll: (refs, options) => publishing.publishAll(refs, options),

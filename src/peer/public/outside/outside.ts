@@ -2,8 +2,10 @@
 // of its own (home/outside-stores.ts). With the member's store, a stranger's DAG could link to a block of the
 // cluster: the missing request would show that the cluster has it, and the DAG could then be pinned and published.
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { Scope } from '../../../base/scope.ts'
+import { advise } from '../../../base/suggestions.ts'
 import { walkDag } from '../../../content/files/read/dag.ts'
 import { spareOf } from '../../../content/store/disk-space.ts'
 import { openStore, type Store } from '../../../content/store/open.ts'
@@ -22,6 +24,7 @@ import { type Content, OnlineContent } from '../../ground/reading/content.ts'
 import { ResumableFetch } from '../../ground/reading/resumable-fetch.ts'
 import { bootstrapAddresses } from '../../home/bootstrap.ts'
 import type { Config } from '../../home/config.ts'
+import { NodeError } from '../../home/errors.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { watchRoom } from './room.ts'
 
@@ -43,9 +46,15 @@ export interface Outside extends AsyncDisposable {
   contentOf(root: CID, options: Abortable & Reporting): Promise<Content>
 }
 
-/** Finds providers and IPNS names in the DHT of `public.bootstrap`. */
+/** Finds providers and IPNS names in the DHT of `public.bootstrap`. Throws CONFIG_INVALID. */
 export async function openPublicNetwork(deps: OutsideDeps): Promise<Outside & { ipns: Pick<Ipns, 'resolve'> }> {
   const { settings, clock, random, log } = deps
+  if (settings['public.bootstrap'].length === 0)
+    throw new NodeError(
+      'CONFIG_INVALID',
+      advise`name a peer of the open network first: '${commands.config('public.bootstrap', 'public')}' uses the public ones`,
+    )
+
   await using scope = new Scope()
   const { store, unfinished } = await openOwnStore(deps, scope)
 

@@ -1,7 +1,6 @@
 // The option `public` of `get` and `pin add`: reads a CID or an IPNS name in the open network. A cluster never does
 // that unless it is asked, because every request shows strangers what it is looking for.
 
-import * as commands from '../../../advice/commands.ts'
 import { option } from '../../../advice/option.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -91,12 +90,6 @@ async function readOutside<T>(
   // Nothing is dialed before the REF has been checked, unless it is an IPNS name.
   await using scope = new Scope()
   const network = lazy(async () => {
-    if (settings['public.bootstrap'].length === 0)
-      throw new NodeError(
-        'CONFIG_INVALID',
-        advise`name a peer of the open network first: '${commands.config('public.bootstrap', 'public')}' uses the public ones`,
-      )
-
     const { openPublicNetwork } = await import('./outside.ts')
     return scope.use(await openPublicNetwork({ ...ports, settings, purpose: `${reason} ${ref}` }))
   })

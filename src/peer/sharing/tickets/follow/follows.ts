@@ -156,10 +156,7 @@ export class Follows implements AsyncDisposable {
   async remove(given: string): Promise<{ path: string }> {
     const path = await futurePath(given)
     if (!(await describe(join(this.directory, storeNameOf(path)))))
-      throw new NodeError(
-        'REF_NOT_FOUND',
-        advise`'${given}' follows no link; '${commands.followLs()}' shows those that do`,
-      )
+      throw new NodeError('REF_NOT_FOUND', advise`'${given}' is not followed; '${commands.followLs()}' shows what is`)
 
     await this.#stopWorker(path)
     await this.#followedAt(path).remove()

@@ -1,0 +1,171 @@
+// One visit to a followed name: resolves it, and fetches its version into the store. The version may link to any CID.
+// If a block that strangers may not have were taken from the store, the author could tell that it is here, and could
+// have it pinned. So such a version is fetched outside (../outside), and only the follow's previous version is reused.
+import type { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
+import type { LongOptions } from '../../../api/operation.ts'
+import { Scope } from '../../../base/scope.ts'
+import { advise } from '../../../base/suggestions.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import { Seen } from '../../../content/files/read/dag.ts'
+import { spaceFor, spareOf } from '../../../content/store/disk-space.ts'
+import { impliedBytes, inlineBytes, isPrivateBlock } from '../../../core/block.ts'
+import type { BlockReader, FetchReport, Lease, LinksOf } from '../../../core/ports.ts'
+import type { Progress } from '../../../core/progress.ts'
+import { type PathTarget, resolveWithParents } from '../../ground/pins/pinned-path.ts'
+import { type Content, contentOf } from '../../ground/reading/content.ts'
+import { type MatchedRef, resolveRef } from '../../ground/reading/refs.ts'
+import { withFetchLimit } from '../../ground/reading/size-limit.ts'
+import { refuseOnStorage } from '../../ground/role-guard.ts'
+import { NodeError } from '../../home/errors.ts'
+import { servingRuleOf } from '../../node/network-wiring.ts'
+import type { openPublicNetwork } from '../outside/outside.ts'
+import { outsideResolvers, type PublicReadingDeps } from '../outside/public-reading.ts'
+import { noRoom, watchReserve } from './reserve.ts'
+import type { NameFollow } from './row.ts'
+import type { StoredVersion } from './stored-version.ts'
+
+interface FetchRequest extends LongOptions {
+  resolved: MatchedRef
+  previous: StoredVersion
+  /** Protects the new blocks. */
+  lease: Lease
+  signal: AbortSignal
+}
+
+interface Fetched extends PathTarget {
+  sources: FetchReport['sources']
+}
+
+/** The version links to a block that this open peer has, and keeps from strangers. */
+class WithheldLink extends Error {}
+
+export class VersionSource implements AsyncDisposable {
+  readonly #deps: PublicReadingDeps
+  readonly #follow: NameFollow
+  readonly #scope = new Scope()
+  readonly #isPrivate: boolean
+  #outside: ReturnType<typeof openPublicNetwork> | undefined
+
+  /** Throws NO_PEER, ROLE_REFUSED and REQUEST_INVALID. */
+  constructor(deps: PublicReadingDeps, follow: NameFollow) {
+    this.#deps = deps
+    this.#follow = follow
+    this.#isPrivate = deps.state.config().network === 'private'
+    refuseOnStorage(deps.state.needOnline())
+
+    if (this.#isPrivate && !follow.isPublic)
+      throw new NodeError('REQUEST_INVALID', advise`in a cluster, following a name needs ${option('public')}`)
+  }
+
+  /** True if each visit starts a host of its own. */
+  get isCostly(): boolean {
+    return this.#isPrivate
+  }
+
+  async resolve(signal: AbortSignal): Promise<MatchedRef> {
+    const { state, reading } = this.#deps
+    const { ipns } = this.#isPrivate ? await this.#openOutside() : state.needOnline().components
+
+    return await resolveRef(this.#follow.ref, outsideResolvers(ipns), { signal, dnslinks: reading.dnslinks })
+  }
+
+  /** Throws DAG_TOO_LARGE, NO_ROOM and what a fetch throws. */
+  async fetch(request: FetchRequest): Promise<Fetched> {
+    if (this.#isPrivate) return await this.#fetch(request, { isOutside: true })
+
+    return await this.#fetch(request, { isOutside: false }).catch((error: unknown) => {
+      if (!(error instanceof WithheldLink)) throw error
+      return this.#fetch(request, { isOutside: true })
+    })
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  async #fetch(request: FetchRequest, { isOutside }: { isOutside: boolean }): Promise<Fetched> {
+    const { ports, state } = this.#deps
+    const { resolved, previous, lease } = request
+    const online = state.needOnline()
+
+    const spareBytes = async (): Promise<number> => spareOf(await spaceFor(ports))
+    const reserve = await watchReserve(spareBytes, () => content.report().bytes)
+    const limited = withFetchLimit({
+      maxSize: this.#follow.maxSize,
+      signal: AbortSignal.any([request.signal, reserve.signal]),
+      onProgress(progress: Progress): void {
+        reserve.onProgress()
+        request.onProgress?.(progress)
+      },
+    })
+    const { signal, onProgress } = limited
+
+    const { root } = resolved
+    await using content: Content = isOutside
+      ? await (await this.#openOutside()).contentOf(root, { signal, onProgress })
+      : contentOf({ store: ports.readable, online }, { root, lease, signal, onProgress })
+
+    const mayServe = isOutside ? undefined : servingRuleOf(online.components)
+    const checked = (cid: CID): CID => {
+      if (isPrivateBlock(cid)) throw new FilesError('DAG_INVALID', 'it links to a block of a private folder')
+      if (mayServe?.(cid) === false && !impliedBytes(cid) && ports.readable.has(cid)) throw new WithheldLink()
+      return cid
+    }
+    const reader: BlockReader = {
+      get: async (cid, options) =>
+        await (previous.has(cid) ? ports.store.get(cid, options) : content.get(checked(cid), options)),
+    }
+    const linksOf: LinksOf = (block) =>
+      ports
+        .linksOf(block)
+        .filter((link) => !previous.has(link))
+        .map(checked)
+
+    try {
+      const { cid, parents } = await resolveWithParents(reader, resolved, { signal })
+      if (previous.has(cid)) return { cid, parents, sources: {} }
+
+      await content.fetchDag(checked(cid), { signal, linksOf, copiesReferences: true })
+      const { bytes, sources } = content.report()
+      if (isOutside) await this.#copyIn(content, cid, { linksOf, lease, signal })
+
+      // Progress is not reported for every block.
+      if (bytes > 0 && spareOf(await spaceFor(ports, 1)) === 0) throw noRoom("the store's disk")
+      return { cid, parents, sources }
+    } catch (error) {
+      content.noteFailure?.(error)
+      throw error
+    }
+  }
+
+  async #copyIn(
+    outside: Content,
+    root: CID,
+    { linksOf, lease, signal }: { linksOf: LinksOf; lease: Lease; signal: AbortSignal },
+  ): Promise<void> {
+    await using writer = this.#deps.ports.store.writer(lease)
+    const seen = new Seen()
+    const toCopy = [root]
+
+    for (let cid = toCopy.pop(); cid; cid = toCopy.pop()) {
+      const block = await outside.get(cid, { signal })
+      if (!inlineBytes(cid)) await writer.put(block, { signal })
+      for (const link of linksOf(block)) if (seen.add(link)) toCopy.push(link)
+    }
+    await writer.flush({ signal })
+  }
+
+  #openOutside(): ReturnType<typeof openPublicNetwork> {
+    const { ports, state } = this.#deps
+    const config = state.config()
+    // An open peer is itself a way into its network.
+    const ownNetwork = [...config.bootstrap, ...state.needOnline().host.network.addresses()]
+    const settings = this.#isPrivate ? config : { ...config, 'public.bootstrap': ownNetwork }
+
+    this.#outside ??= import('../outside/outside.ts').then(async ({ openPublicNetwork }) =>
+      this.#scope.use(await openPublicNetwork({ ...ports, settings, purpose: `follow ${this.#follow.id}` })),
+    )
+    return this.#outside
+  }
+}
