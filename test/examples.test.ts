@@ -31,6 +31,7 @@ const expected: Record<string, { words: RegExp[] }> = {
       /All steps passed in .*\./,
     ],
   },
+  'data-set.ts': { words: [/^.*has: 2025.csv\n.*has: 2025.csv 2026.csv\n.*newcomer reads: june,58\n$/] },
   'feed.ts': { words: [/^(post .*\n){4}$/, /1 of the first.*2 of the first/s, /1 of the second.*2 of the second/s] },
   'file-drop.ts': { words: [/^\/ipfs\/baf\w+\n200 hello, potluck\n206 hello\n206 potluck\n416 \n$/] },
   'open-network.ts': { words: [/^.*got: hello, everybody\n.*provides it: true\n.*serves: hello, everybody\n$/] },
