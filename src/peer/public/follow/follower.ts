@@ -21,8 +21,8 @@ import type { MatchedRef } from '../../ground/reading/refs.ts'
 import { requireWithin } from '../../ground/reading/size-limit.ts'
 import { NodeError } from '../../home/errors.ts'
 import { withBase } from '../../sharing/tickets/follow/followed.ts'
+import { FollowedDirectory, type Updated } from '../../sharing/tickets/follow/from-store.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
-import { FollowedDirectory, type Updated } from './directory.ts'
 import type { KeptVersions } from './kept-versions.ts'
 import { isRollback, type NameFollow, subjectOf, withMarks } from './row.ts'
 import { VersionSource } from './source.ts'
@@ -32,8 +32,8 @@ import { StoredVersion } from './stored-version.ts'
 const outsidePollMostMs = 300_000
 /** The first lookup after a start often finds no other peer yet. */
 const retryFirstMs = 2_000
-/** A refused version would probably be fetched in vain again. The name is still looked up as usual. */
-const afterRefusal = { firstMs: 600_000, mostMs: dayMs }
+/** A version that has failed here would probably be fetched in vain again. The name is still looked up as usual. */
+const afterRefusal = { firstMs: 60_000, mostMs: dayMs }
 
 /** The codes of errors that another machine's return would end. */
 const absenceCodes = ['IPNS_NOT_FOUND', 'IPNS_EXPIRED', 'NO_PROVIDERS', 'TIMED_OUT']
@@ -181,10 +181,12 @@ export class NameFollower extends WakeableWorker {
     const earlier = this.#refusal?.source === formatRef(resolved) ? this.#refusal : undefined
     if (earlier && ports.clock.monotonicMs() < earlier.untilMs) throw earlier.error
 
+    if (this.follow.current) await this.directory?.requireMarker()
+
     try {
       return await this.#adopt(source, resolved, options)
     } catch (error) {
-      if (!refusalCodes.includes(codeOf(error) ?? '')) throw error
+      if (options.signal.aborted || absenceCodes.includes(codeOf(error) ?? '')) throw error
 
       const count = (earlier?.count ?? 0) + 1
       const untilMs = ports.clock.monotonicMs() + backOffMs(count, afterRefusal)
@@ -227,8 +229,8 @@ export class NameFollower extends WakeableWorker {
       const updated = await this.#write(cid, version, commit, options)
       return { ...updated, pinned, sources }
     } catch (error) {
-      // An interrupted update finds the blocks again.
-      if (!options.signal.aborted) await versions.discard(this.follow, cid).catch(keepFirstError)
+      // After any other error the next attempt finds the blocks again.
+      if (refusalCodes.includes(codeOf(error) ?? '')) await versions.discard(this.follow, cid).catch(keepFirstError)
       throw error
     }
   }

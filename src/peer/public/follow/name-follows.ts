@@ -1,5 +1,4 @@
 // The IPNS names that this peer follows: adding, listing and removing them, and a worker for each.
-import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { GetOptions, Got } from '../../../api/content.ts'
@@ -12,9 +11,8 @@ import type { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
-import { describe, futurePath } from '../../../content/files/system/disk.ts'
+import { futurePath } from '../../../content/files/system/disk.ts'
 import { isWithin } from '../../../content/files/write/names.ts'
-import { followDirectory } from '../../../content/files/write/temporary.ts'
 import { deleteRows, rowBatches } from '../../../content/store/table.ts'
 import { sha256Text } from '../../../core/block.ts'
 import { parseCid } from '../../../core/cid.ts'
@@ -28,9 +26,9 @@ import { waitForCopies } from '../../ground/pins/wait-for-copies.ts'
 import type { KeyOptions } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
+import { hasMarker, originalsTable } from '../../sharing/tickets/follow/from-store.ts'
 import { requireApartFromHome } from '../../sharing/tickets/guest/target.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
-import { originalsTable } from './directory.ts'
 import { type Checked, NameFollower, type NameFollowerDeps } from './follower.ts'
 import { KeptVersions } from './kept-versions.ts'
 import { type FollowRequest, followedRefOf, requireFollowable } from './request.ts'
@@ -209,11 +207,11 @@ export class NameFollows {
     })
   }
 
-  /** Continues an earlier follow, unless what that has written is gone, or it pins and the new one does not. */
+  /** Continues an earlier follow, unless what that has written is gone. What was pinned stays so. */
   async #rowFor(request: FollowRequest, options: Abortable): Promise<NameFollow> {
     const { directory, ref, isPinned } = request
     const earlier = this.#rowOf(subjectOf(request))
-    const isGone = directory !== undefined && !(await describe(join(directory, followDirectory)))
+    const isGone = directory !== undefined && !(await hasMarker(directory))
     if (earlier && !isGone && earlier.ref === ref)
       return { ...earlier, ...request, isPinned: isPinned || earlier.isPinned }
 

@@ -5,8 +5,8 @@ import { PinsError } from '../../../content/pins/errors.ts'
 /** Others write to the disk too, and small blocks take more than their size, so the room is measured this often. */
 const measureEveryBytes = 4 * MiB
 
-export function noRoom(disk: string): PinsError {
-  return new PinsError('NO_ROOM', `it does not fit on ${disk}, whose reserve stays free`)
+export function noRoom(): PinsError {
+  return new PinsError('NO_ROOM', "it does not fit on the store's disk, whose reserve stays free")
 }
 
 /** `signal` aborts with NO_ROOM once the fetch that reports to `onProgress` has more than fits. */
@@ -20,7 +20,7 @@ export async function watchReserve(
 
   const onProgress = (): void => {
     const received = receivedBytes()
-    if (received > allowedBytes) full.abort(noRoom("the store's disk"))
+    if (received > allowedBytes) full.abort(noRoom())
     if (received - measuredAtBytes < measureEveryBytes) return
 
     measuredAtBytes = received

@@ -131,7 +131,7 @@ export class VersionSource implements AsyncDisposable {
       if (isOutside) await this.#copyIn(content, cid, { linksOf, lease, signal })
 
       // Progress is not reported for every block.
-      if (bytes > 0 && spareOf(await spaceFor(ports, 1)) === 0) throw noRoom("the store's disk")
+      if (bytes > 0 && spareOf(await spaceFor(ports, 1)) === 0) throw noRoom()
       return { cid, parents, sources }
     } catch (error) {
       content.noteFailure?.(error)

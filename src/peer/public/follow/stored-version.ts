@@ -12,7 +12,7 @@ import { isLeaf } from '../../../core/walk.ts'
 type Reader = Pick<BlockStore, 'get' | 'sizeOf' | 'isKnownLeaf'>
 
 /** A block and all below it. A block counts each time that it is linked, as it does when the files are written. */
-export interface Extent {
+interface Extent {
   bytes: number
   blocks: number
 }

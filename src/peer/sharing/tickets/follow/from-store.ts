@@ -3,37 +3,49 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
-import type { LongOptions } from '../../../api/operation.ts'
-import { FilesError } from '../../../content/files/errors.ts'
-import { resolvePath } from '../../../content/files/read/resolve.ts'
-import { describe, makeFolders } from '../../../content/files/system/disk.ts'
-import { MissingEntries } from '../../../content/files/write/missing.ts'
-import { NameChecks } from '../../../content/files/write/name-checks.ts'
-import { followDirectory } from '../../../content/files/write/temporary.ts'
-import { writeTo } from '../../../content/files/write/write.ts'
-import { diskSpace, spareOf } from '../../../content/store/disk-space.ts'
-import type { Table } from '../../../core/ports.ts'
-import { prefixed } from '../../../core/prefixed.ts'
-import { requireWithin } from '../../ground/reading/size-limit.ts'
-import type { OnlineDeps } from '../../node/online.ts'
-import { applyChanges, emptyTrash } from '../../sharing/tickets/follow/apply.ts'
-import { Originals } from '../../sharing/tickets/follow/originals.ts'
-import { type Change, changesBelow, type Versions } from '../../sharing/tickets/follow/plan.ts'
-import { putStagingTree, stageWith, stagingOf } from '../../sharing/tickets/follow/stage.ts'
-import { WatchedDirectories } from '../../sharing/tickets/follow/watched.ts'
-import { harmless } from '../../sharing/tickets/guest/target.ts'
-import { noRoom } from './reserve.ts'
-import type { NameFollow } from './row.ts'
-import type { StoredVersion } from './stored-version.ts'
+import type { LongOptions } from '../../../../api/operation.ts'
+import { FilesError } from '../../../../content/files/errors.ts'
+import { resolvePath } from '../../../../content/files/read/resolve.ts'
+import { describe, makeFolders } from '../../../../content/files/system/disk.ts'
+import { MissingEntries } from '../../../../content/files/write/missing.ts'
+import { NameChecks } from '../../../../content/files/write/name-checks.ts'
+import { followDirectory } from '../../../../content/files/write/temporary.ts'
+import { writeTo } from '../../../../content/files/write/write.ts'
+import { PinsError } from '../../../../content/pins/errors.ts'
+import { diskSpace, spareOf } from '../../../../content/store/disk-space.ts'
+import type { Table } from '../../../../core/ports.ts'
+import { prefixed } from '../../../../core/prefixed.ts'
+import { requireWithin, type SizeLimit } from '../../../ground/reading/size-limit.ts'
+import type { OnlineDeps } from '../../../node/online.ts'
+import { harmless } from '../guest/target.ts'
+import { applyChanges, emptyTrash } from './apply.ts'
+import { Originals } from './originals.ts'
+import { type Change, changesBelow, type Versions } from './plan.ts'
+import { putStagingTree, stageWith, stagingOf } from './stage.ts'
+import { WatchedDirectories } from './watched.ts'
 
 type Deps = Pick<OnlineDeps, 'store' | 'clock' | 'random'>
 
 /** What an entry takes on most disks, however small it is. */
 const entryBytes = 4_096
 
+/** Of the follow's stored state (src/peer/public/follow/row.ts). */
+interface Follow extends SizeLimit {
+  id: string
+  preserveMode: boolean
+  preserveMtime: boolean
+  current: { sinceMs: number } | undefined
+  bases: readonly (CID | undefined)[]
+}
+
+interface Sizes {
+  /** Counts a block each time that it is linked. */
+  extentOf(cid: CID): { bytes: number; blocks: number }
+}
+
 interface Update extends LongOptions {
   cid: CID
-  version: StoredVersion
+  version: Sizes
   /** Called once nothing can refuse the version any more, before the first file changes. */
   commit: () => Promise<void>
   signal: AbortSignal
@@ -45,8 +57,13 @@ export interface Updated {
   foreign: string[]
 }
 
-export function originalsTable(store: Deps['store'], { id }: NameFollow): Table {
+export function originalsTable(store: Deps['store'], { id }: Follow): Table {
   return prefixed(store.table('follow-originals'), `${id}/`)
+}
+
+/** The marker is potluck's own directory inside the followed one. Without it, the disk may not be mounted. */
+export async function hasMarker(top: string): Promise<boolean> {
+  return (await describe(join(top, followDirectory)))?.isDirectory() === true
 }
 
 export class FollowedDirectory {
@@ -68,19 +85,24 @@ export class FollowedDirectory {
     return this.#watched.has(this.#top)
   }
 
+  /** Throws NOT_FOUND_PATH. */
+  async requireMarker(): Promise<void> {
+    if (await hasMarker(this.#top)) return
+
+    const marker = join(this.#top, followDirectory)
+    throw new FilesError('NOT_FOUND_PATH', `'${marker}' is missing: mount its disk, or follow the name again`)
+  }
+
   /** Throws NOT_DIRECTORY, DAG_TOO_LARGE, NO_ROOM, NOT_FOUND_PATH and what writing throws. */
-  async update(follow: NameFollow, update: Update): Promise<Updated> {
+  async update(follow: Follow, update: Update): Promise<Updated> {
     const { cid, version, signal } = update
     const { type } = await resolvePath(this.#deps.store, { root: cid, path: [] }, { signal })
     if (type !== 'directory')
       throw new FilesError('NOT_DIRECTORY', `only a directory can be followed, and ${cid} is none`)
     requireWithin(follow, version.extentOf(cid).bytes)
 
-    // The marker is potluck's own directory inside the followed one. Without it, the disk may not be mounted.
-    const marker = join(this.#top, followDirectory)
-    if (!follow.current) await makeFolders(marker)
-    if (!(await describe(marker))?.isDirectory())
-      throw new FilesError('NOT_FOUND_PATH', `'${marker}' is missing: mount its disk, or follow the name again`)
+    if (!follow.current) await makeFolders(join(this.#top, followDirectory))
+    await this.requireMarker()
 
     try {
       return await this.#write(follow, update)
@@ -91,7 +113,7 @@ export class FollowedDirectory {
     }
   }
 
-  async #write(follow: NameFollow, update: Update): Promise<Updated> {
+  async #write(follow: Follow, update: Update): Promise<Updated> {
     const { store, clock, random } = this.#deps
     const { cid, version, signal } = update
     const top = this.#top
@@ -131,7 +153,7 @@ export class FollowedDirectory {
     return { sizeBytes: staged.sizeBytes, setAside, foreign: versions.foreign }
   }
 
-  async #requireRoom(changes: readonly Change[], version: StoredVersion): Promise<void> {
+  async #requireRoom(changes: readonly Change[], version: Sizes): Promise<void> {
     const extents = changes.flatMap(({ after }) => (after ? [version.extentOf(after.cid)] : []))
     const neededBytes = extents.reduce((sum, { bytes, blocks }) => sum + bytes + blocks * entryBytes, 0)
     const fits = async (): Promise<boolean> => neededBytes <= spareOf(await diskSpace(this.#top))
@@ -139,11 +161,12 @@ export class FollowedDirectory {
 
     // The store may be on the same disk.
     await this.#deps.store.room.make(neededBytes)
-    if (!(await fits())) throw noRoom(`the disk of '${this.#top}'`)
+    if (!(await fits()))
+      throw new PinsError('NO_ROOM', `it does not fit on the disk of '${this.#top}', whose reserve stays free`)
   }
 
   /** Returns the size of what it has staged. */
-  async #stage(follow: NameFollow, changes: ReadonlyMap<string, Change>, update: Update): Promise<number> {
+  async #stage(follow: Follow, changes: ReadonlyMap<string, Change>, update: Update): Promise<number> {
     const { store, random } = this.#deps
     const { signal, onProgress } = update
     using lease = store.lease('staging')
