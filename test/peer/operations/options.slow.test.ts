@@ -322,6 +322,15 @@ const rows = {
     await notedForStream(context, { reference: true })
   },
 
+  async 'pinAdd follow'({ peer, isOpen }) {
+    const { cid } = await open.add(text())
+    const { name } = await open.names.publish(cid)
+    if (!isOpen) await peer.config('public.bootstrap', open.identity().addresses[0])
+
+    await peer.pinAdd(name, { follow: true, public: true })
+    assert.deepEqual(await all(peer.follows.list()).then(([follow]) => [follow.name, follow.cid]), [name, cid])
+    await peer.follows.remove(name)
+  },
   async 'pinAdd public'({ peer, isOpen }) {
     // An open peer fetches from the open network anyway.
     const { cid } = await open.add(text(), { pin: false })
