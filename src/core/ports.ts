@@ -120,6 +120,8 @@ export interface CloneRange {
 export interface Lease extends Disposable {
   readonly reason: string
   readonly isCache?: boolean
+  /** With `isForPin`, a fetch adds its roots, so that what an earlier attempt has stored counts against the limit. */
+  readonly pinRoots?: CID[] | undefined
   /** Bytes that became held (see HeldBytes) because this lease's writers wrote or touched them. */
   readonly newBytes: number
 }

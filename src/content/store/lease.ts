@@ -1,6 +1,7 @@
 // A lease protects from garbage collection every block written or touched in its generation or a later one, until it
 // ends. The generation is a counter that each collection advances, so a lease need not track individual blocks. A lease
 // with `isCache` protects nothing.
+import type { CID } from 'multiformats/cid'
 import type { Lease, LeaseOptions } from '../../core/ports.ts'
 
 /**
@@ -13,6 +14,7 @@ export class StoreLease implements Lease {
   readonly isHeld: boolean
   readonly isHeldNext: boolean
   readonly isForPin: boolean
+  readonly pinRoots: CID[] | undefined
   readonly isCache: boolean
   readonly isLasting: boolean
   readonly isUnpinned: boolean
@@ -36,6 +38,7 @@ export class StoreLease implements Lease {
     this.isHeld = isHeld
     this.isHeldNext = isHeldNext
     this.isForPin = isForPin
+    this.pinRoots = isForPin ? [] : undefined
     this.isCache = isCache
     this.isLasting = isLasting
     this.isUnpinned = isUnpinned

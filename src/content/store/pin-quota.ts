@@ -96,12 +96,12 @@ export class PinQuota {
   allowanceOf(lease: Lease): Allowance | undefined {
     if (!Number.isFinite(this.limitBytes)) return undefined
 
-    const allowance = this.#allowances.get(lease) ?? this.#newAllowance()
+    const allowance = this.#allowances.get(lease) ?? this.#newAllowance(lease)
     this.#allowances.set(lease, allowance)
     return allowance
   }
 
-  #newAllowance(): Allowance {
+  #newAllowance(lease: Lease): Allowance {
     // At least what was pinned besides the lease's own blocks. It only falls, since the lease may pin some of those.
     let otherBytes = this.#storedBytes
     const fits = ({ bytes }: Block): boolean =>
@@ -109,6 +109,9 @@ export class PinQuota {
 
     const measure = async (block: Block): Promise<void> => {
       const { bytes, marking } = await this.#currentTally()
+      // Without this, each attempt at an interrupted fetch could store as much again.
+      const resumedBytes = await this.#bytesBeside(marking, lease.pinRoots?.splice(0) ?? [])
+      allowance.writtenBytes = Math.max(allowance.writtenBytes, resumedBytes)
       otherBytes = Math.min(otherBytes, bytes)
 
       const isRepair = marking.isMarked(block.cid.multihash.bytes)
@@ -122,6 +125,28 @@ export class PinQuota {
     return allowance
   }
 
+  /** The size of the stored blocks below these roots that `pinned` lacks. */
+  async #bytesBeside(pinned: MarkPhase, roots: readonly CID[]): Promise<number> {
+    if (roots.length === 0) return 0
+
+    let totalBytes = 0
+    const marking = this.#newMarking((key, bytes) => {
+      if (!pinned.isMarked(key)) totalBytes += bytes
+    })
+    for (const cid of roots) await marking.mark({ cid, recursive: true, isNamed: true }, notHeld)
+    return totalBytes
+  }
+
+  /** Calls `onStored` once for each stored block that is marked. */
+  #newMarking(onStored: (key: Uint8Array, bytes: number) => void): MarkPhase {
+    const { catalog, closing } = this.#deps
+    const onMarked = (key: Uint8Array): void => {
+      const entry = catalog.listed(key)
+      if (entry) onStored(key, ownBytesOf(entry))
+    }
+    return new MarkPhase({ ...this.#deps, onMarked }, seededHash(catalog.generation), { signal: closing })
+  }
+
   get #storedBytes(): number {
     const { inlineBytes, fileBytes } = this.#deps.catalog.counts
     return inlineBytes + fileBytes
@@ -129,14 +154,12 @@ export class PinQuota {
 
   /** Must run in a turn. */
   async #currentTally(): Promise<Tally> {
-    const { catalog, pins, closing } = this.#deps
+    const { pins } = this.#deps
     if (this.#tally?.changes === pins.changes) return this.#tally
 
-    const onMarked = (key: Uint8Array): void => {
-      const entry = catalog.listed(key)
-      if (entry) tally.bytes += ownBytesOf(entry)
-    }
-    const marking = new MarkPhase({ ...this.#deps, onMarked }, seededHash(catalog.generation), { signal: closing })
+    const marking = this.#newMarking((_key, bytes) => {
+      tally.bytes += bytes
+    })
     const tally: Tally = { changes: pins.changes, marking, bytes: 0 }
     for (const root of pins.all()) {
       // An unfinished pin has not been admitted. If it counted, its blocks would pass as the repair of a pin.

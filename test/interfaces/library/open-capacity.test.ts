@@ -54,6 +54,14 @@ test('a refused fetch is not kept for resuming', async () => {
   assert.equal(storeOf(peer).usage().bytes, 0)
 })
 
+test('what an earlier attempt has stored counts, so repeating a fetch does not fill the disk', async () => {
+  await using peer = await open('repeated', { bootstrap, capacity: 3e6 })
+  const large = await published(20e6)
+
+  for (let attempt = 0; attempt < 8; attempt++) await assert.rejects(peer.pinAdd(large), full)
+  assert.ok(storeOf(peer).usage().bytes < 8e6, `${storeOf(peer).usage().bytes} bytes are stored`)
+})
+
 test('only pinned bytes count, each once, and stored content must fit too', async () => {
   await using peer = await open('counting', { bootstrap, capacity: 5e6 })
   const { cid: unpinned } = await peer.add(randomBytes(8e6), { pin: false })

@@ -86,7 +86,7 @@ export function contentOf(
     resumable?.begin()
     return (deps.fetcher ?? exchange).session(root, lease, options)
   }
-  return new OnlineContent(store, open, { shortcut, resumable })
+  return new OnlineContent(store, open, { shortcut, resumable, pinRoots: lease.pinRoots })
 }
 
 /** A shortcut for fetching `root`: ask the peer that supplied the previous read, before searching for providers. */
@@ -98,6 +98,7 @@ interface Shortcut {
 interface OnlineContentOptions {
   shortcut?: Shortcut | undefined
   resumable?: ResumableFetch | undefined
+  pinRoots?: Lease['pinRoots']
 }
 
 /** Opens its fetch session only when a block is missing, because a session costs more than reading a small file. */
@@ -106,12 +107,18 @@ export class OnlineContent implements Content {
   readonly #openSession: () => FetchSession
   readonly #shortcut: Shortcut | undefined
   readonly #resumable: ResumableFetch | undefined
+  readonly #pinRoots: Lease['pinRoots']
   #rootFromShortcut: Block | undefined
   #session: FetchSession | undefined
   readonly #prefetches: Promise<void>[] = []
   #isDisposed = false
 
-  constructor(store: BlockStore, open: () => FetchSession, { shortcut, resumable }: OnlineContentOptions = {}) {
+  constructor(
+    store: BlockStore,
+    open: () => FetchSession,
+    { shortcut, resumable, pinRoots }: OnlineContentOptions = {},
+  ) {
+    this.#pinRoots = pinRoots
     this.#resumable = resumable
     this.#shortcut = shortcut
     this.#store = store
@@ -148,6 +155,7 @@ export class OnlineContent implements Content {
   }
 
   fetchDag(cid: CID, options?: DagOptions): Promise<void> {
+    this.#pinRoots?.push(cid)
     return this.#watched(this.#requireSession().fetchDag(cid, options))
   }
 
@@ -156,6 +164,7 @@ export class OnlineContent implements Content {
   }
 
   fetchAll(roots: readonly CID[], options?: DagOptions): Promise<void> {
+    for (const root of roots) this.#pinRoots?.push(root)
     return this.#watched(this.#requireSession().fetchAll(roots, options))
   }
 
