@@ -331,6 +331,14 @@ const rows = {
     assert.deepEqual(await all(peer.follows.list()).then(([follow]) => [follow.name, follow.cid]), [name, cid])
     await peer.follows.remove(name)
   },
+  async 'pinAdd background'({ peer }) {
+    const { cid } = await peer.add(text(), { onlyHash: true })
+    await peer.pinAdd(cid, { background: true })
+    assert.equal((await pinOf(peer, cid)).state, 'fetching')
+
+    await peer.pinRemove(cid)
+    assert.equal(await pinOf(peer, cid), undefined)
+  },
   async 'pinAdd public'({ peer, isOpen }) {
     // An open peer fetches from the open network anyway.
     const { cid } = await open.add(text(), { pin: false })
