@@ -31,6 +31,11 @@ async function vias(at: RunningPeer): Promise<string[]> {
   return (await at.run('find', cid)).lines.map(({ via, peerId }) => `${via} ${peerId}`)
 }
 
+async function asksHub(at: RunningPeer): Promise<boolean> {
+  const { lines } = await at.run('doctor')
+  return lines.some(({ check, ok, message }) => check === 'hub' && ok && String(message).includes(String(hub!.routing)))
+}
+
 /** The API of a peer, as programs on its machine use it. */
 async function fromApi(at: RunningPeer, path: string): Promise<Response> {
   const { token } = (await new Home(at.home).readApi())!
@@ -71,10 +76,9 @@ test('the index requires a network token, and lists the providers that were anno
   )
 })
 
-test('find shows all three lookup methods, and the hub was discovered through its connection', async () => {
-  await until('the hub has told', async () => (await vias(ben!)).includes(`hub ${anna!.peerId}`))
-  const found = await vias(ben!)
-  for (const via of ['ring', 'peers', 'dht']) assert.ok(found.includes(`${via} ${anna!.peerId}`), found.join())
+test('find lists a peer once, and the hub was discovered through its connection', async () => {
+  await until('the hub is asked', () => asksHub(ben!))
+  assert.equal((await vias(ben!)).filter((found) => found.endsWith(anna!.peerId)).length, 1)
 })
 
 test('the API of a peer answers the same routing queries for local programs', async () => {
@@ -132,7 +136,7 @@ test('a restarted hub is used again, even on another port, and stops on request'
   const listen = String(hub!.addresses[0]).replace(/\/p2p\/.*/, '')
   hub = await program.start('hub', '--listen', listen, '--hub', '--routing', '127.0.0.1:0')
   await until('ben has met it', async () => (await connections(ben!)).includes(hub!.peerId))
-  await until('it knows who provides', async () => (await vias(ben!)).some((found) => found.startsWith('hub ')))
+  await until('it is asked', () => asksHub(ben!))
   assert.equal(await hub.end('SIGTERM'), 0)
   assert.equal((await ben!.run('find', cid)).code, 0)
 })

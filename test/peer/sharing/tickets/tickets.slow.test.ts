@@ -206,7 +206,7 @@ test('nothing is uploaded to an owner that would drop directories and times', as
   const { ticket } = await owner.peer.links.create('album', { ticket: true, upload: true })
   const { say } = Dialog.prototype
   t.mock.method(Dialog.prototype, 'say', function (format, value, ...rest) {
-    return say.call(this, format, value?.kind === 'ready' ? { kind: 'ready', keepsPaths: false } : value, ...rest)
+    return say.call(this, format, value?.kind === 'ready' ? { ...value, keepsPaths: false } : value, ...rest)
   })
 
   await assert.rejects(guest.peer.sendTo(guest.write('flat.txt', 'flat'), ticket), { code: 'LINK_FLAT' })
