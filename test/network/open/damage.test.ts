@@ -5,7 +5,9 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
+import { partsOf } from '../../../src/interfaces/library/open.ts'
 import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
+import { until } from '../../twins/until.ts'
 import { addText, homesFor, open } from './homes.ts'
 
 /** Damages the block file that contains these bytes. */
@@ -99,6 +101,7 @@ test('`wait` does not call a damaged pin done', async (t) => {
 test('while an inner node is lost, a collection keeps what may be below it, and names the pin', async (t) => {
   const { start, path } = await homesFor(t)
   const peer = await start('a', open)
+  const leases = t.mock.method(partsOf(peer).local.rpc.deps.store, 'lease')
   const below = await addText(peer, 'only the lost node links to this', { pin: false })
   const padding = bytesOf(100_000, 2)
   const inner = await peer.dag.put({ padding, below: CID.parse(below) }, { pin: false })
@@ -109,6 +112,10 @@ test('while an inner node is lost, a collection keeps what may be below it, and 
   assert.deepEqual({ blocks, incomplete }, { blocks: 0, incomplete: [cid] })
   assert.deepEqual(await reportsOn(peer, cid), allSay(true))
 
+  // A repair that is under way must not keep the blocks of a removed pin.
+  await until('a repair has begun', () =>
+    leases.mock.calls.some(({ arguments: [reason] }) => reason === `repair ${cid}`),
+  )
   await peer.pinRemove(cid)
   assert.deepEqual(
     (await peer.status()).problems.filter(({ kind }) => kind === 'lost'),

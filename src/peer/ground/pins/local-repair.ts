@@ -1,9 +1,10 @@
 // Fetches the blocks that the pins of an open peer have lost, from whoever has them. Those pins are announced anyway,
 // so the requests tell strangers nothing new.
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../../base/abort.ts'
+import { type Abortable, linkedController } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { handledElsewhere } from '../../../base/failures.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { dayMs } from '../../../base/quantities.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
@@ -84,13 +85,33 @@ export class LocalRepair extends WakeableWorker {
     // A home directory that withholds a cluster's content must not ask strangers for it either.
     const repairable = damaged.filter(({ root }) => running.components.publicPins?.isPublic(root) ?? true)
     await eachOf(repairable, pinsAtOnce, ({ root }) =>
-      this.#fetch(running, root, { signal }).catch((error: unknown) => {
+      this.#fetchWhileKept(running, root, { signal }).catch((error: unknown) => {
         signal?.throwIfAborted()
         log.debug(`could not repair ${root}: ${sentenceOf(error)}`)
       }),
     )
 
     return await damagedPins.all({ signal })
+  }
+
+  /** Removing the pin ends the fetch, whose lease would keep the pin's blocks from the next collection. */
+  async #fetchWhileKept(online: Online, root: CID, { signal }: Abortable): Promise<void> {
+    const { controller, detach } = linkedController(signal)
+    const fetching = this.#fetch(online, root, { signal: controller.signal })
+
+    const removeGuard = this.#deps.store.pins.guard((_name, released) => {
+      if (!released.equals(root)) return undefined
+
+      controller.abort(new Error('the pin was removed'))
+      return fetching.catch(handledElsewhere)
+    })
+
+    try {
+      await fetching
+    } finally {
+      removeGuard()
+      detach()
+    }
   }
 
   async #fetch({ components }: Online, root: CID, { signal }: Abortable): Promise<void> {
