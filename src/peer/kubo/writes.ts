@@ -15,6 +15,7 @@ import { limits } from '../../core/limits.ts'
 import type { BlockWriter, Lease, LeaseOptions, LinksOf } from '../../core/ports.ts'
 import { requireUnnamed } from '../ground/names/names.ts'
 import type { PinRequestOptions } from '../ground/pins/pin-request.ts'
+import { keepWayTo, resolveWithParents } from '../ground/pins/pinned-path.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
 import { contentOf } from '../ground/reading/content.ts'
@@ -24,7 +25,7 @@ import { NodeError } from '../home/errors.ts'
 import { nameAt } from '../node/named-content.ts'
 import { notPublic } from '../node/public-pins.ts'
 import { rpcLimits } from './limits.ts'
-import { cidAt, cidOf, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
+import { cidAt, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
 
 export type Uploaded = UploadEntry
 export type Added = Parameters<UploadOptions['onAdded']>[0]
@@ -201,13 +202,19 @@ export function pinPath(
   labels: Pick<PinRequestOptions, 'label' | 'defaultLabel'>,
 ): Promise<CID> {
   return runAt(context, path, 'pin add', async (content, ref, options) => {
-    const cid = await cidOf(content, ref, options)
+    const { peer } = context.deps
+    const target =
+      ref.path.length === 0 ? { cid: ref.root, parents: [] } : await resolveWithParents(content, ref, options)
+    const cid = refusePrivateBlock(target.cid)
     const pinning = context.deps.pinning()
-    const linksOf = context.deps.peer.reading.linksFor({ isByKey: true })
-    if (await pinIfStored(pinning, refusePrivateBlock(cid), labels, { ...options, linksOf })) return cid
+    const linksOf = peer.reading.linksFor({ isByKey: true })
 
-    await content.fetchDag(cid, options)
-    await pinContent(pinning, cid, labels, options)
+    if (!(await pinIfStored(pinning, cid, labels, { ...options, linksOf }))) {
+      await content.fetchDag(cid, options)
+      await pinContent(pinning, cid, labels, options)
+    }
+
+    await keepWayTo(pinning, target, { ...ref, ...options, isOpen: peer.settings.network === 'open' })
     return cid
   })
 }

@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import type { LinksOf } from '../../core/ports.ts'
 import { defaultLabelOf, type ResolvedListener, requireValidPinRequest } from '../ground/pins/pin-request.ts'
-import { keepParents, resolveWithParents } from '../ground/pins/pinned-path.ts'
+import { keepWayTo, resolveWithParents } from '../ground/pins/pinned-path.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { waitForCopies } from '../ground/pins/wait-for-copies.ts'
 import type { Content } from '../ground/reading/content.ts'
@@ -88,9 +88,8 @@ export async function fetchAndPin<T>(
   const stored = isPlain ? await pinWithoutFetch?.(target.cid, signal) : undefined
   const pinned = stored ?? (await pinFetched(deps, { ...opened, cid: target.cid }, options, pin))
 
-  const pinning = state.pinning()
-  if (state.config().network === 'open') await keepParents(pinning, target, { signal })
-  await pinning.components?.ipns.keep(resolved.ipnsNames ?? [], target.cid, { signal })
+  const isOpen = state.config().network === 'open'
+  await keepWayTo(state.pinning(), target, { ...resolved, isOpen, signal })
   return pinned
 }
 

@@ -5,6 +5,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
+import { pinPath } from '../../../src/peer/kubo/writes.ts'
 import { until } from '../../twins/until.ts'
 import { homesFor, open } from './homes.ts'
 
@@ -170,4 +171,13 @@ test('a link, and a pin on a member, keep no parents', async (t) => {
     await peer.gc()
     assert.deepEqual([has(peer, tables), has(peer, cid), renews(peer, cid)], [true, false, false], name)
   }
+})
+
+test("Kubo's pin/add keeps the path too", async (t) => {
+  const { keeper, cid } = await authorAndKeeper(t)
+  const context = { deps: depsOf(keeper), caller: {}, signal: AbortSignal.timeout(60_000) }
+
+  await pinPath(context, `/ipfs/${cid}/tables`, {})
+  await keeper.gc()
+  assert.deepEqual([has(keeper, cid), renews(keeper, cid)], [true, true])
 })

@@ -6,6 +6,7 @@ import { resolvePath } from '../../../content/files/read/resolve.ts'
 import type { Block } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import type { Ref } from '../../../core/ref.ts'
+import type { MatchedRef } from '../reading/refs.ts'
 import type { PinningDeps } from './pinning-deps.ts'
 
 export interface PathTarget {
@@ -27,6 +28,18 @@ export async function resolveWithParents(content: BlockReader, ref: Ref, options
 
   const { cid } = await resolvePath(recorder, ref, options)
   return { cid, parents: read.filter((block) => !block.cid.equals(cid)) }
+}
+
+/** Call it once the target is pinned. On an open peer, it keeps the names and the path that have led there. */
+export async function keepWayTo(
+  pinning: PinningDeps,
+  target: PathTarget,
+  { ipnsNames = [], isOpen, signal }: Pick<MatchedRef, 'ipnsNames'> & { isOpen: boolean } & Abortable,
+): Promise<void> {
+  if (!isOpen) return
+
+  await keepParents(pinning, target, { signal })
+  await pinning.components?.ipns.keep(ipnsNames, target.cid, { signal })
 }
 
 /** Call it once the target is pinned. The parents are released together with that pin. */
