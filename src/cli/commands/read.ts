@@ -4,7 +4,7 @@
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import { sinceWithTicket } from '../../advice/tickets.ts'
-import { pinConflictOf } from '../../core/input/get-options.ts'
+import { optionConflictOf } from '../../core/input/get-options.ts'
 import { hasTicket, isForGuest } from '../../core/input/pasted-message.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
@@ -69,8 +69,8 @@ const registerGet: Register = (parent) =>
 
 async function get(context: Context, words: string[], flags: Record<string, unknown>): Promise<void> {
   const ref = refIn(words)
-  const pinConflict = pinConflictOf(ref, flags)
-  if (pinConflict) throw new NodeError('REQUEST_INVALID', pinConflict)
+  const conflict = optionConflictOf(ref, flags)
+  if (conflict) throw new NodeError('REQUEST_INVALID', conflict)
 
   if (ref === '-' || isForGuest(ref, flags)) {
     if (flags.since !== undefined) throw new NodeError('REQUEST_INVALID', sinceWithTicket)

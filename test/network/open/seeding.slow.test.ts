@@ -96,6 +96,7 @@ test('get --pin refuses tickets, private folders and options that contradict it,
   await refuses('potluckticket1-abcdefgh', {}, /meant for you alone/)
   await refuses(cid, { pin: false, reference: true }, /needs/)
   await refuses(cid, { reference: true, follow: true }, /do not change/)
+  await refuses(cid, { pin: false, follow: true }, /needs an IPNS name or a ticket/)
 
   await assert.rejects(readFile(path('out')), { code: 'ENOENT' })
   assert.deepEqual(await pinsOf(peer), [])

@@ -22,7 +22,7 @@ import { exportCar } from '../../../content/files/read/car.ts'
 import { listDirectory } from '../../../content/files/read/list.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
-import { pinConflictOf } from '../../../core/input/get-options.ts'
+import { optionConflictOf } from '../../../core/input/get-options.ts'
 import { isForGuest } from '../../../core/input/pasted-message.ts'
 import type { Passing } from '../../../core/ports.ts'
 import { fetchingAndWriting, type Progress } from '../../../core/progress.ts'
@@ -121,8 +121,8 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
     if (given.follow) nameFollows.requireUnfollowed(path)
   }
 
-  const pinConflict = pinConflictOf(ref, given)
-  if (pinConflict) throw new NodeError('REQUEST_INVALID', pinConflict)
+  const conflict = optionConflictOf(ref, given)
+  if (conflict) throw new NodeError('REQUEST_INVALID', conflict)
   if (since !== undefined) requireUpdate(ref, given)
 
   // A ticket gives access to a link of another person's potluck, and is fetched from there.
