@@ -9,6 +9,7 @@ import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { abandoned } from '../../base/failures.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { PeerBudget, Share } from '../../core/peer-budget.ts'
@@ -73,6 +74,8 @@ export class BitswapPeer {
   #cancelRepeat: (() => void) | undefined
   #isSending = false
   #channel: Channel | undefined
+  /** True if a direct connection has opened since `#channel`, which may go through a relay. */
+  #hasBetterConnection = false
   /** Aborted and replaced each time the peer is dropped. */
   #dropped = new AbortController()
   /** Wakes `receive` calls that wait for the answer queue to shrink. */
@@ -117,6 +120,11 @@ export class BitswapPeer {
   receiving(bytes: number): void {
     this.#hasReceivedBytes = true
     for (const supplier of this.#suppliers) supplier.reportBytes(bytes)
+  }
+
+  /** Sends further messages over a new stream. */
+  noteDirectConnection(): void {
+    this.#hasBetterConnection = true
   }
 
   /** Answers the unmet wants whose blocks are now in the store. */
@@ -285,6 +293,12 @@ export class BitswapPeer {
       this.#answersSent.resolve()
       this.#answersSent = Promise.withResolvers()
       if (parts.length === 0) continue
+
+      if (this.#hasBetterConnection) {
+        this.#hasBetterConnection = false
+        void this.#channel?.close({ signal }).catch(abandoned)
+        this.#channel = undefined
+      }
 
       this.#channel ??= await withDeadline(
         clock,

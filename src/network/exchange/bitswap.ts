@@ -42,6 +42,7 @@ export class Bitswap implements AsyncDisposable {
       bitswap.#drop(peer, new ExchangeError('PEER_BROKEN', 'the peer disconnected', { retryable: true }))
     })
     bitswap.#scope.defer(stopListening)
+    bitswap.#scope.defer(network.onDirect((peer) => bitswap.#peers.get(peer)?.noteDirectConnection()))
 
     return bitswap
   }

@@ -503,3 +503,19 @@ test('a fetch migrates to a better connection as soon as there is one, without l
   assert.deepEqual(sources, { provider: dag.bytes })
   await assertHas(fetcher, dag)
 })
+
+test('blocks for a Bitswap peer take a new stream once there is a better connection, without loss', async () => {
+  await using world = new World()
+  const dag = dagOf({ leaves: 64, leafBytes: MiB / 4, width: 64 })
+  const provider = await world.provider('provider', dag.blocks, { delayMs: 10, bytesPerSecond: MiB, onlyBitswap: true })
+  const fetcher = await world.peer('fetcher')
+  const done = fetchAll(world, fetcher, dag)
+  await world.clock.advance(3_000)
+  const before = provider.network.channels
+
+  provider.network.tellDirect(fetcher.network.self)
+  await world.clock.advance(5_000)
+  assert.equal(provider.network.channels.difference(before).size, 1)
+  assert.equal((await done).bytes, dag.bytes)
+  await assertHas(fetcher, dag)
+})

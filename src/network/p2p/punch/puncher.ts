@@ -296,7 +296,7 @@ export class Puncher {
     this.#relayedBeingClosed.add(connection)
     try {
       await sleep(this.#clock, networkTimes.relayedGraceMs, this.#stop.signal)
-      if (this.#isDirect(remotePeerOf(connection))) await connection.close()
+      if (this.#isDirect(remotePeerOf(connection)) && !carriesBitswap(connection)) await connection.close()
     } catch (error) {
       connection.abort(error as Error)
     } finally {
@@ -312,4 +312,12 @@ export class Puncher {
 function describe(punched: Punched): string {
   if (punched.way === 'dialed') return 'at an address of its own'
   return `through a hole in its NAT (try ${punched.tries})`
+}
+
+/**
+ * Kubo keeps its Bitswap stream where it has opened it. After one failed write it asks this peer for nothing more,
+ * although another connection is open. Only its wants stay on the relay: the blocks take the direct connection.
+ */
+function carriesBitswap({ streams }: Connection): boolean {
+  return streams.some(({ protocol }) => protocol.startsWith('/ipfs/bitswap'))
 }

@@ -79,6 +79,25 @@ test('a relayed connection is replaced by a direct one with agreed roles', async
   assert.equal(caller.network.connected().find((each) => each.peer === peer)?.relayed, false)
 })
 
+test('a relayed connection with a Bitswap stream stays open beside the direct one', async () => {
+  await using scope = new Scope()
+  const relay = scope.use(await testHost(relaying))
+  const [called, fetcher, idle] = await Promise.all(
+    [1, 2, 3].map(() => hidden(scope, addressOf(relay), { loopback: true })),
+  )
+  const bitswap = '/ipfs/bitswap/1.2.0'
+  await called.node.handle(bitswap, () => {}, { runOnLimitedConnection: true })
+  const kindsOf = ({ node }) => node.getConnections(called.node.peerId).map(({ direct }) => direct)
+
+  const connection = await fetcher.node.dial(multiaddr(called.address()))
+  await connection.newStream([bitswap], { runOnLimitedConnection: true })
+  await until('it is connected directly too', () => kindsOf(fetcher).includes(true))
+
+  await idle.network.connect(called.address())
+  await until('the later relayed connection is closed', () => !kindsOf(idle).includes(false))
+  assert.equal(connection.status, 'open')
+})
+
 test('where ports cannot be shared, the relay is kept and the log says why', async (t) => {
   actAs(t, 'win32')
   await using scope = new Scope()
