@@ -13,6 +13,7 @@ export const waitReason = object({
       ...['scanning', 'changing', 'unshareable', 'localChanges', 'writing', 'unwritten', 'full', 'deselecting'],
       ...['held', 'staged'],
       ...['copying', 'holding', 'away', 'room', 'failing', 'untracked', 'lost'],
+      ...['unfinished', 'abandoned'],
     ] as const,
     'docs/reference/scripting.md describes each',
   ),

@@ -69,11 +69,16 @@ export class Output {
     return withNames(text, this.#names)
   }
 
+  /** True if `result` prints bare values, which a script takes as they are. */
+  get printsValues(): boolean {
+    return !this.#json && !process.stdout.isTTY
+  }
+
   /** Prints one result: `document` with `--json`, else `value` if given and stdout is not a terminal, else `text`. */
   async result(document: object, text: string, value?: string): Promise<void> {
     this.clear()
     if (this.#json) await writeOut(`${JSON.stringify(document)}\n`)
-    else if (value !== undefined && !process.stdout.isTTY) await writeOut(`${value}\n`)
+    else if (value !== undefined && this.printsValues) await writeOut(`${value}\n`)
     else await writeOut(`${this.#forTerminal(text)}\n`)
   }
 

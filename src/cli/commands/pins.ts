@@ -187,7 +187,10 @@ const registerRestoreAndList: Register = (pin) => {
 
       for await (const pinned of peer.pinList({ removed: removed === true, ...partialOf(flags), signal })) {
         const piped = output.isVerbose ? undefined : pinValue(pinned)
-        await output.result(pinned, shown(pinned), piped)
+        // A bare CID would read as a pin that is kept.
+        const isUnkept = pinned.state === 'fetching' || pinned.state === 'failed'
+        if (isUnkept && piped !== undefined && output.printsValues) output.say(`not pinned: ${shown(pinned)}`)
+        else await output.result(pinned, shown(pinned), piped)
       }
     }),
   })

@@ -2,9 +2,11 @@
 // ordinary `pinAdd`. The result is therefore the user's own pin, and the request ends with its first success. Until
 // then, the named root `unfinished/ID` keeps the blocks that have arrived.
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
 import { type PinInfo, type PinOptions, pinOperations } from '../../api/pins.ts'
 import { codeOf } from '../../base/errors.ts'
+import type { Setback } from '../../base/setbacks.ts'
 import { advise } from '../../base/suggestions.ts'
 import { unfinishedRootPrefix } from '../../content/store/gc-root-rows.ts'
 import { requireKnownHash } from '../../core/block.ts'
@@ -12,7 +14,7 @@ import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { parseIpnsRef } from '../../core/ipns-name.ts'
 import type { Progress } from '../../core/progress.ts'
 import { formatRef, parseRef } from '../../core/ref.ts'
-import { timeOf } from '../../core/units.ts'
+import { counted, timeOf } from '../../core/units.ts'
 import { unpinnedInfo } from '../ground/pins/pin-info.ts'
 import { defaultLabelOf, labelsOf, requireValidPinRequest } from '../ground/pins/pin-request.ts'
 import { replacedCidOf } from '../ground/pins/replace/replacements.ts'
@@ -154,6 +156,26 @@ export function unfinishedInfo(request: BackgroundRequest, defaultCopies: number
     fetched: fetched.bytes,
     bytesToGo: size === null ? 0 : size - fetched.bytes,
   }
+}
+
+/** One setback for the failed requests, and one for the unfinished ones. Each names its oldest request. Pure. */
+export function setbacksOf(requests: readonly BackgroundRequest[]): Setback[] {
+  const byOutcome = Map.groupBy(requests, ({ stage }) => stage === 'failed')
+
+  return Array.from(byOutcome, ([hasFailed, group]): Setback => {
+    const { id, ref, why } = group[0]!
+    const state = hasFailed ? 'has failed' : 'is unfinished'
+    const others = group.length > 1 ? `, like ${counted(group.length - 1, 'other')}` : ''
+    const remedy = hasFailed ? 'add it again, or remove it' : 'the peer keeps trying, unless you cancel it'
+
+    return {
+      subject: `background pin ${id} ${state}`,
+      what: `the background pin of ${ref} ${state}${others}${why === undefined ? '' : `: ${why}`}`,
+      mend: `${remedy} with '${commands.pinRm()}'; see '${commands.pinLs()}'`,
+      summary: `a background pin ${state}`,
+      cause: hasFailed ? 'local' : 'stranger',
+    }
+  })
 }
 
 /** A stranger's root may declare any size. */

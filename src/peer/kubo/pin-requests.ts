@@ -22,6 +22,7 @@ import {
   refKey,
   releaseUnfinished,
   requestsNamed,
+  setbacksOf,
   unfinishedInfo,
   whyUnfinished,
 } from './background-pins.ts'
@@ -89,6 +90,7 @@ export class PinRequests {
     this.#unfollow = this.#deps.peer.follow(({ host }) =>
       host.network.onPeer(({ connected }) => connected && this.#hastenBackgroundPins()),
     )
+    this.#reportSetbacks()
     this.#schedule()
   }
 
@@ -191,6 +193,7 @@ export class PinRequests {
 
   async stop(): Promise<void> {
     this.#state = 'stopped'
+    this.#reportSetbacks()
     this.#unfollow()
     this.#cancelTimer()
     for (const { stop } of this.#running.values()) stop.abort(new NodeError('STOPPING', 'the peer is stopping'))
@@ -205,6 +208,11 @@ export class PinRequests {
 
   #backgroundEntries(): Entry<BackgroundRequest>[] {
     return [...this.#entries.values()].filter(isUnfinishedPin)
+  }
+
+  #reportSetbacks(): void {
+    const entries = this.#state === 'started' ? this.#backgroundEntries() : []
+    this.#deps.log.setbacks?.report(this, setbacksOf(entries.map(({ request }) => request)))
   }
 
   #infoOf(request: BackgroundRequest): PinInfo {
@@ -263,6 +271,7 @@ export class PinRequests {
       if (request.stage === 'removed') this.#running.get(request.id)?.stop.abort(new Error('the request was removed'))
     }
 
+    this.#reportSetbacks()
     this.#schedule()
   }
 
@@ -355,6 +364,7 @@ export class PinRequests {
     // The content of a removed request has been released, or a background pin has become an ordinary one.
     await this.#table.write([{ delete: request.id }])
     this.#entries.delete(request.id)
+    this.#reportSetbacks()
   }
 
   /** A release is always retried. */

@@ -46,7 +46,7 @@ export interface LocalPeer
 
 /** `opened` holds the store and the home directory's lock, which are closed after this peer. */
 export function createLocalPeer(ports: PeerPorts, config: Config, opened: Scope): LocalPeer {
-  const parts = assembleParts(ports, config)
+  const parts = assembleParts(ports, config, async () => (await rpc.storedRequests())?.unfinished() ?? [])
   const { state } = parts
   const lifetime = new Lifetime(parts, opened)
 

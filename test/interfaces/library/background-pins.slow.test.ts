@@ -1,15 +1,21 @@
 // `pin add --background`, and what `pin ls` shows, on real peers.
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../../src/core/block.ts'
+import { createPeer } from '../../../src/index.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
 import { refKey, requestsNamed } from '../../../src/peer/kubo/background-pins.ts'
 import { addText, homesFor, open } from '../../network/open/homes.ts'
+import { Program } from '../../twins/program.ts'
 import { until } from '../../twins/until.ts'
 
+const launch = fileURLToPath(import.meta.resolve('../../../src/cli/launch.js'))
 const MiB = 1024 * 1024
 const background = { background: true }
 const near = (peer) => ({ ...open, bootstrap: peer.identity().addresses })
@@ -93,6 +99,56 @@ for (const [kind, settings] of Object.entries({ 'an open peer': open, 'a member'
     assert.equal((await onlyPin(peer, 'it is pinned', ({ ref }) => ref === undefined)).size, 6)
   })
 }
+
+for (const [kind, settings] of Object.entries({ 'an open peer': open, 'a member': {} })) {
+  test(`on ${kind}, wait, status and doctor report unfinished and failed pins`, async (t) => {
+    const { start } = await homesFor(t)
+    let peer = await start('peer', settings)
+    const troubles = async () => JSON.stringify(await peer.status()).match(/background pin of \w+ \w+ \w+/g) ?? []
+    const failsFor = (waiting, reason) =>
+      assert.rejects(waiting, ({ reasons }) => reasons.map(({ kind, pin }) => `${kind} ${pin}`).join() === reason)
+
+    const late = `${Block.of(codecs.raw, Buffer.from('late')).cid}`
+    await peer.pinAdd(late, background)
+    assert.deepEqual(await troubles(), [`background pin of ${late} is unfinished`])
+
+    const stop = new AbortController()
+    const onProgress = ({ note }) => note.includes(late) && stop.abort(new DOMException('', 'TimeoutError'))
+    await failsFor(peer.wait({ signal: stop.signal, onProgress }), `unfinished ${late}`)
+
+    const large = await addText(peer, 'too large', { pin: false })
+    await peer.pinAdd(large, { ...background, maxSize: 1 })
+    await failsFor(peer.wait(), `abandoned ${large}`)
+
+    await peer.close()
+    peer = await start('peer', settings)
+    assert.ok((await troubles()).includes(`background pin of ${large} has failed`))
+    const checks = await Array.fromAsync(peer.doctor())
+    assert.ok(checks.some(({ ok, message }) => !ok && message.includes(large)))
+
+    for (const ref of [large, late]) await peer.pinRemove(ref)
+    await addText(peer, 'late', { pin: false })
+    await peer.pinAdd(late, background)
+    await peer.wait()
+    assert.deepEqual([await troubles(), (await pinsOf(peer)).map(({ ref }) => ref)], [[], [undefined]])
+  })
+}
+
+test('in a pipe, pin ls lists only the pins that are kept', async () => {
+  await using program = await Program.open()
+  const home = program.path('home')
+  const [unfinished, kept] = [absent(), `${Block.of(codecs.raw, Buffer.from('kept')).cid}`]
+  {
+    await using peer = await createPeer({ home, listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false })
+    await peer.add(Buffer.from('kept'))
+    await peer.pinAdd(unfinished, background)
+  }
+
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, [launch, '--home', home, 'pin', 'ls'])
+  assert.equal(stdout, `${kept}\t\n`)
+  assert.ok(stderr.includes(`not pinned: ${unfinished}`), stderr)
+  assert.equal((await program.run(home, ['pin', 'ls'])).lines[0].state, 'fetching')
+})
 
 test('a pin that cannot succeed is listed as failed, and removing that leaves a finished pin alone', async (t) => {
   const { start } = await homesFor(t)

@@ -35,9 +35,14 @@ export class Checks {
     this.#onProgress = onProgress
   }
 
+  get found(): WaitReason[] {
+    return [...this.#reasonsByCheck.values()].flat()
+  }
+
+  /** Never empty. */
   get reasons(): WaitReason[] {
-    const all = [...this.#reasonsByCheck.values()].flat()
-    return all.length > 0 ? all : [{ kind: 'asking' }]
+    const { found } = this
+    return found.length > 0 ? found : [{ kind: 'asking' }]
   }
 
   /** Read this only while no check is being polled: the checks that still have reasons are then the blocked ones. */

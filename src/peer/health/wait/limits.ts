@@ -33,6 +33,8 @@ export const patienceMs: Record<WaitReason['kind'], number> = {
   scanning: working,
   writing: working,
   copying: working,
+  unfinished: working,
+  abandoned: final,
   paused: final,
   revoked: final,
   unshareable: final,

@@ -9,7 +9,17 @@ import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { waitReasonsOf } from '../findings/views.ts'
 import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
+import type { WaitDeps } from './deps.ts'
 import { waitLimits } from './limits.ts'
+
+/** Failed pins are reported alone, because an unfinished one may wait for its provider without end. */
+export async function backgroundReasons({ backgroundPins }: Pick<WaitDeps, 'backgroundPins'>): Promise<WaitReason[]> {
+  const pins = await backgroundPins()
+  const failed = pins.filter(({ state }) => state === 'failed')
+  if (failed.length > 0) return failed.map(({ cid, why }) => ({ kind: 'abandoned', pin: cid, why }))
+
+  return pins.map(({ cid, why }) => ({ kind: 'unfinished', pin: cid, why }))
+}
 
 export class PinWork {
   /** The number of pins that the listing found. */

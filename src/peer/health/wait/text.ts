@@ -48,6 +48,8 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   room: (reason) => `${copiesOf(reason)}, because machines are full`,
   failing: (reason) => `${copiesOf(reason)}, because replication fails`,
   untracked: ({ folder, pin }) => `the number of ${(folder ?? pin) ? 'its ' : ''}copies is not known`,
+  unfinished: () => 'it is still being fetched in the background',
+  abandoned: () => `it has failed in the background; add it again, or remove it with '${commands.pinRm()}'`,
   lost(reason) {
     const what = reason.files ? filesOf(reason) : 'some blocks'
     const hope = reason.peers?.length ? `, but may be on ${peersOf(reason)}` : ''

@@ -17,7 +17,7 @@ import { type Check, Checks, unsettled } from './checks.ts'
 import type { WaitDeps } from './deps.ts'
 import { FolderWork } from './folder.ts'
 import { memberReasons, recordReasons, votingReasons } from './members.ts'
-import { holdingReasons, PinWork } from './pins.ts'
+import { backgroundReasons, holdingReasons, PinWork } from './pins.ts'
 
 export class WaitRun {
   readonly #deps: WaitDeps
@@ -61,13 +61,19 @@ export class WaitRun {
     const openFolders = (folders?.all() ?? []).filter(needsWaiting)
     const pins = new PinWork(this.#deps.pinning(), components.pins)
     const foldersDone = Promise.all(openFolders.map((folder) => this.#awaitFolder(folder)))
-    const pinsDone = isStorage ? undefined : this.#checks.poll(() => pins.check(this.#signal))
+    const pinsDone = isStorage ? undefined : this.#awaitPins(pins)
     const [settled] = await Promise.all([foldersDone, pinsDone])
 
     // Run this only if nothing else is blocked, because it would repeat the reasons of the pins.
     if (!this.#checks.isAnyBlocked) await this.#awaitOtherContent(openFolders, { isStorage })
 
     return { folders: settled.flat(), pins: pins.count }
+  }
+
+  /** Background pins come first, so that the copies of those that finish are checked too. */
+  async #awaitPins(pins: PinWork): Promise<void> {
+    await this.#checks.poll(() => backgroundReasons(this.#deps))
+    await this.#checks.poll(() => pins.check(this.#signal))
   }
 
   /** Waits for the copies of the content besides the open folders, both plain and encrypted. */

@@ -46,7 +46,7 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   deps.activities?.store.note()
 
   const begin = (signal: AbortSignal): Run =>
-    isOutsideCluster ? new LocalWait(deps, signal) : new WaitRun(deps, signal, options.onProgress)
+    isOutsideCluster ? new LocalWait(deps, signal, options.onProgress) : new WaitRun(deps, signal, options.onProgress)
   return await runUntilTimeout(deps, begin, { ...options, folder, timeoutMs })
 }
 

@@ -37,7 +37,7 @@ export interface PeerParts extends PeerBase, ContentParts, FolderParts, SharingP
   startedMs: number
 }
 
-export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
+export function assembleParts(ports: PeerPorts, config: Config, backgroundPins: WaitDeps['backgroundPins']): PeerParts {
   const { store, linksOf, clock, random, log } = ports
   const operations = new Operations()
   const isMember = (): boolean => clusterPins(state.pinning()) !== undefined
@@ -71,7 +71,7 @@ export function assembleParts(ports: PeerPorts, config: Config): PeerParts {
   const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads, mounts })
 
   const overview: Overview = assembleOverview(base, { mounts, monitor, publishing: sharing.publishing })
-  const wait = assembleWait(base, { mounts, findings, localRepair })
+  const wait = assembleWait(base, { mounts, findings, localRepair, backgroundPins })
   const startedMs = clock.monotonicMs()
   const page = new PageLinks({ clock, random })
 
@@ -158,7 +158,7 @@ function assembleOverview(
 
 function assembleWait(
   { ports, state, operations, activities }: PeerBase,
-  { mounts, findings, localRepair }: Pick<PeerParts, 'mounts' | 'localRepair'> & Pick<WaitDeps, 'findings'>,
+  { mounts, ...given }: Pick<PeerParts, 'mounts'> & Pick<WaitDeps, 'findings' | 'localRepair' | 'backgroundPins'>,
 ): Peer['wait'] {
   const { config, needOnline, needFolders, pinning } = state
 
@@ -169,8 +169,7 @@ function assembleWait(
     needFolders,
     pinning,
     mounts: () => mounts,
-    findings,
-    localRepair,
+    ...given,
     activities,
     clock: ports.clock,
   })
