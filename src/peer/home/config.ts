@@ -300,7 +300,7 @@ export const configKeys: KeyDocs = {
     atOnce: true,
     fallback: 100e9,
     explain:
-      'storage that this machine offers to the cluster, such as 500GB; 0 stores nothing for others; unless set, it follows the size of added disks. If set, it limits the new pins of an open peer',
+      'storage that this machine offers to the cluster, such as 500GB; with 0, a member stores nothing for others; unless set, it follows the size of added disks. On an open peer it limits new pins, and 0 or unset means no limit',
     show: exactSize,
     parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 500GB'),
   },
