@@ -2,6 +2,7 @@
 import { CID } from 'multiformats/cid'
 import { option } from '../../advice/option.ts'
 import type { GetOptions, Got } from '../../api/content.ts'
+import { CodedError, sentenceOf } from '../../base/errors.ts'
 import { advise } from '../../base/suggestions.ts'
 import { futurePath } from '../../content/files/system/disk.ts'
 import { linksBesidesPieces } from '../../content/files/write/leaf-groups.ts'
@@ -59,6 +60,17 @@ export async function pinWritten(
 
   const pinned: Got = { ...got, pinned: true, ...copiesAdded(info) }
   return reference ? withNote(pinned, secondCopyNote(got.size - readBytes)) : pinned
+}
+
+/** It has the code of its cause. */
+class PinStepError extends CodedError {}
+
+/** Makes a failure after the files were written say that they are complete. */
+export function writtenButUnpinned({ path }: Got, cause: unknown): Error {
+  const message = `'${path}' was written completely, but is not pinned: ${sentenceOf(cause)}`
+  if (!(cause instanceof CodedError)) return new Error(message, { cause })
+
+  return new PinStepError(cause.code, message, { retryable: cause.retryable, cause })
 }
 
 function secondCopyNote(copiedBytes: number): string | undefined {

@@ -1,12 +1,13 @@
 // The capacity of an open peer limits its new pins, however they are made, and never removes one.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { createPeer } from '../../../src/index.ts'
+import { configKeys } from '../../../src/peer/home/config.ts'
 import { storeOf } from './peers.ts'
 
 const top = await mkdtemp(join(tmpdir(), 'potluck-capacity-'))
@@ -44,6 +45,17 @@ test('content that is too large is refused before it is stored, by every way to 
     await peer.gc()
   }
   assert.deepEqual(await pinsOf(peer), [empty])
+})
+
+test('if only the pin of a download is refused, the error says that the file is written', async () => {
+  await using peer = await open('download', { bootstrap, capacity: 1e6 })
+  const [bytes, output] = [randomBytes(2e6), join(top, 'downloaded')]
+  const { cid } = await author.add(bytes)
+
+  const message = /downloaded' was written completely, but is not pinned: .*capacity of/
+  await assert.rejects(peer.get(cid, { output, pin: true }), { ...full, message })
+  assert.deepEqual([bytes.equals(await readFile(output)), await pinsOf(peer)], [true, []])
+  await assert.rejects(peer.get(`${cid}/none`, { output, pin: true }), ({ message }) => !message.includes('written'))
 })
 
 test('a refused fetch is not kept for resuming', async () => {
@@ -110,6 +122,7 @@ test('a lowered capacity removes nothing, holds after a restart, and is reported
 
   await peer.config('capacity', '0')
   await peer.add(randomBytes(100))
+  assert.match(configKeys.capacity.explain, /open peer .* 0 or unset means no limit/)
 })
 
 test('in a cluster, the capacity does not limit what a member adds itself', async () => {

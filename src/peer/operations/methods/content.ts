@@ -39,7 +39,7 @@ import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
 import { diffRefs, resolveOlder } from '../diff.ts'
 import { collectGarbage } from '../gc.ts'
-import { pinWritten, requireNoPrivateFolder } from '../get-pinned.ts'
+import { pinWritten, requireNoPrivateFolder, writtenButUnpinned } from '../get-pinned.ts'
 import { importContent } from '../import-car.ts'
 import { stat } from '../stat.ts'
 
@@ -171,19 +171,22 @@ function writeOnly(deps: Deps, ref: string, options: GetOptions, write: Work<Got
   })
 }
 
-function writeAndPin(deps: Deps, ref: string, options: GetOptions, write: Work<Got>): Promise<Got> {
+async function writeAndPin(deps: Deps, ref: string, options: GetOptions, write: Work<Got>): Promise<Got> {
   // The pin's fetch counts the written blocks again, which must neither be shown nor count against `maxSize`.
-  let isWritten = false
+  let written: Got | undefined
   const onProgress = (progress: Progress): void => {
-    if (!isWritten) options.onProgress?.(progress)
+    if (!written) options.onProgress?.(progress)
   }
 
-  // As a 'pin add', the read refuses the content of private folders.
-  return readAsAsked(deps, ref, 'pin add', { ...options, onProgress }, async (content, resolved, signal) => {
-    const got = await write(content, resolved, signal)
-    isWritten = true
-    return await pinWritten(deps, { ref, content, resolved, signal }, got, options)
-  })
+  try {
+    // As a 'pin add', the read refuses the content of private folders.
+    return await readAsAsked(deps, ref, 'pin add', { ...options, onProgress }, async (content, resolved, signal) => {
+      written = await write(content, resolved, signal)
+      return await pinWritten(deps, { ref, content, resolved, signal }, written, options)
+    })
+  } catch (error) {
+    throw written && !options.signal?.aborted ? writtenButUnpinned(written, error) : error
+  }
 }
 
 function requireUpdate(ref: string, options: GetOptions): void {
