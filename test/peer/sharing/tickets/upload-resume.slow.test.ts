@@ -90,6 +90,14 @@ test('an upload starts over if the owner has freed its space', async (t) => {
   await assertArrives('album/freed.bin', bytes)
 })
 
+test("an uploader hears of the link's owner, not of a sender", async () => {
+  const ticket = await ticketFor('album')
+  await owner.stop()
+
+  const message = /^the link's owner cannot be reached(?!.*send)/
+  await assert.rejects(guest.peer.sendTo(guest.write('late', 'late'), ticket), { code: 'LINK_UNAVAILABLE', message })
+})
+
 test('the partial files of a link fit its limits, and the newest comes first', async () => {
   const partials = fc.array(fc.record({ sizeBytes: fc.integer({ min: 1, max: 20 }) }), { minLength: 1, maxLength: 40 })
   const property = fc.property(partials, fc.nat(400), (all, roomBytes) => {

@@ -22,11 +22,31 @@ export interface DialDeps {
   mdns?: boolean
 }
 
+/** How messages speak of a ticket's owner. To a guest who uploads, the sender is the guest. */
+export interface OwnerWords {
+  name: string
+  stopped: string
+  /** Why a ticket may have ended. */
+  ended: string
+}
+
+export const asSender: OwnerWords = {
+  name: 'the sender',
+  stopped: 'has stopped sending',
+  ended: 'has revoked it, has stopped sending, or has changed a file',
+}
+export const asReceiver: OwnerWords = {
+  name: "the link's owner",
+  stopped: 'has stopped potluck',
+  ended: 'has revoked it',
+}
+
 /** Throws LINK_UNAVAILABLE. */
 export async function knockAt(
   deps: DialDeps,
   { peer, addresses }: Pick<GuestTicket, 'peer' | 'addresses'>,
   options: Abortable,
+  owner: OwnerWords = asSender,
 ): Promise<{ channel: Channel; address: string }> {
   const { controller, detach } = linkedController(options.signal)
   const { signal } = controller
@@ -62,12 +82,12 @@ export async function knockAt(
   } catch (error) {
     options.signal?.throwIfAborted()
 
-    // The sender's temporary ID means nothing to a guest.
+    // The owner's temporary ID means nothing to a guest.
     const sentences = (error as AggregateError).errors.map((cause) =>
-      sentenceOf(cause).replaceAll(`/p2p/${peer}`, '').replaceAll(peer, 'the sender'),
+      sentenceOf(cause).replaceAll(`/p2p/${peer}`, '').replaceAll(peer, owner.name),
     )
     const reasons = [...new Set(sentences)].slice(0, 3).join('; ')
-    const why = `the sender cannot be reached: it has stopped sending, is offline, or is in a network that is closed to you (${reasons})`
+    const why = `${owner.name} cannot be reached: it ${owner.stopped}, is offline, or is in a network that is closed to you (${reasons})`
     throw new NodeError('LINK_UNAVAILABLE', why, { retryable: true })
   } finally {
     detach()

@@ -37,6 +37,7 @@ import {
   resumeOffers,
 } from '../messages.ts'
 import { type GatherDeps, gatherFiles, type SendSource, type SentFiles } from '../owner/sent-files.ts'
+import { asReceiver } from './dial.ts'
 import { openUploadJournal, type UploadJournal } from './upload-journal.ts'
 import { type GuestDeps, interrupted, Visit } from './visit.ts'
 
@@ -60,7 +61,7 @@ export async function uploadFiles(
   ticket: string,
   options: UploadOptions,
 ): Promise<Uploaded> {
-  using visit = new Visit(deps, ticket, options.password)
+  using visit = new Visit(deps, ticket, options.password, asReceiver)
   // A stream cannot be read again, so try the ticket first. The connection might not outlast the stream.
   if (typeof source !== 'string') {
     const { dialog } = await visit.enter('upload', undefined, options)
@@ -218,7 +219,7 @@ class GuestUpload {
 
       // This throws if the ticket has ended.
       await this.#parts.visit.enter('upload', undefined, this.#options)
-      throw interrupted(error)
+      throw interrupted(error, asReceiver)
     }
   }
 

@@ -26,7 +26,7 @@ import {
   guestRequests,
   type Shown,
 } from '../messages.ts'
-import { type DialDeps, knockAt } from './dial.ts'
+import { asSender, type DialDeps, knockAt, type OwnerWords } from './dial.ts'
 
 export interface GuestDeps extends DialDeps {
   home: Home
@@ -47,37 +47,41 @@ export async function guestDepsOf(home: Home): Promise<GuestDeps> {
   return { home, throttles, mdns, clock: systemClock, random: systemRandom, log: countingLog(silentLog, systemClock) }
 }
 
-const refusals: Record<GuestRefusal, [NodeErrorCode, Sentence]> = {
-  unknown: [
-    'LINK_ENDED',
-    'this ticket has ended: the sender has revoked it, has stopped sending, or has changed a file',
-  ],
+const refusalsBy = ({ name, ended }: OwnerWords): Record<GuestRefusal, [NodeErrorCode, Sentence]> => ({
+  unknown: ['LINK_ENDED', `this ticket has ended: ${name} ${ended}`],
   gone: ['LINK_ENDED', 'what this ticket was made for has been deleted or renamed'],
   'needs password': ['LINK_PASSWORD', advise`this ticket needs a password; give it with ${option('password')}`],
   'wrong password': ['LINK_PASSWORD', 'the password is wrong'],
   guesses: ['LINK_UNAVAILABLE', 'too many passwords were tried; wait a few minutes'],
-  busy: ['LINK_UNAVAILABLE', 'the sender has too many guests; try again later'],
-  unavailable: ['LINK_UNAVAILABLE', 'the sender cannot read this content now; try again later'],
+  busy: ['LINK_UNAVAILABLE', `${name} has too many guests; try again later`],
+  unavailable: ['LINK_UNAVAILABLE', `${name} cannot read this content now; try again later`],
   changed: ['LINK_UNAVAILABLE', 'the content has changed during the download; try again'],
   'only uploads': ['REQUEST_INVALID', advise`this ticket only receives files: use '${commands.sendTo('PATH')}'`],
   'no uploads': [
     'REQUEST_INVALID',
     advise`this ticket receives no files; '${commands.get('TICKET')}' fetches what it shows`,
   ],
-}
+})
 
 /** The connections with one ticket. They close when it is disposed of. */
 export class Visit implements Disposable {
   readonly ticket: GuestTicket
   readonly #deps: DialDeps
   readonly #password: string | undefined
+  readonly #owner: OwnerWords
   readonly #id: string
   readonly #disposal = new AbortController()
   /** The address that answered last comes first. */
   #addresses: readonly string[]
 
   /** Throws TICKET_INVALID. */
-  constructor(deps: DialDeps & { random: Random }, pasted: string, password: string | undefined) {
+  constructor(
+    deps: DialDeps & { random: Random },
+    pasted: string,
+    password: string | undefined,
+    owner: OwnerWords = asSender,
+  ) {
+    this.#owner = owner
     this.ticket = decodeGuestTicket(pasted)
     if ((password?.length ?? 0) > guestLimits.passwordCharactersMax) throw this.errorFor('wrong password')
 
@@ -133,7 +137,7 @@ export class Visit implements Disposable {
   errorFor(refusal: GuestRefusal): NodeError {
     if (refusal === 'unknown' && this.#hasExpired) return new NodeError('LINK_ENDED', 'this ticket has expired')
 
-    const [code, sentence] = refusals[refusal]
+    const [code, sentence] = refusalsBy(this.#owner)[refusal]
     return new NodeError(code, sentence, { retryable: code === 'LINK_UNAVAILABLE' })
   }
 
@@ -147,7 +151,7 @@ export class Visit implements Disposable {
 
   async #ask(request: GuestRequest, signal: AbortSignal): Promise<{ dialog: Dialog; answer: GuestAnswer }> {
     const owner = { peer: this.ticket.peer, addresses: this.#addresses }
-    const { channel, address } = await knockAt(this.#deps, owner, { signal })
+    const { channel, address } = await knockAt(this.#deps, owner, { signal }, this.#owner)
 
     const disposalSignal = this.#disposal.signal
     disposalSignal.addEventListener('abort', () => channel.abort(disposalSignal.reason), { signal: channel.gone })
@@ -164,12 +168,12 @@ export class Visit implements Disposable {
       return { dialog, answer }
     } catch (error) {
       channel.abort(error as Error)
-      throw error instanceof NodeError ? error : interrupted(error)
+      throw error instanceof NodeError ? error : interrupted(error, this.#owner)
     }
   }
 }
 
-export function interrupted(cause: unknown): NodeError {
-  const message = `the connection to the sender broke: ${sentenceOf(cause)}; repeat the command to resume`
+export function interrupted(cause: unknown, owner: OwnerWords = asSender): NodeError {
+  const message = `the connection to ${owner.name} broke: ${sentenceOf(cause)}; repeat the command to resume`
   return new NodeError('LINK_UNAVAILABLE', message, { retryable: true, cause })
 }
