@@ -37,5 +37,10 @@ test('the root is pinned once, whichever files name it, and missing blocks are r
 
   const partial = await importing('first')
   assert.notEqual(partial.code, 0)
-  assert.match(partial.stderr, /is not pinned, because some of its blocks are missing/)
+  assert.match(
+    partial.stderr,
+    /is not pinned, because some of its blocks are missing.*CAR files in one command(?![.] )/,
+  )
+  assert.doesNotMatch(partial.stderr, /potluck start/)
+  assert.equal(partial.code, 6)
 })

@@ -6,7 +6,6 @@ import type { CID } from 'multiformats/cid'
 import type { Imported, ImportOptions } from '../../api/content.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { advise } from '../../base/suggestions.ts'
 import { importCar } from '../../content/files/read/car.ts'
 import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { endingAtTotal } from '../../core/progress.ts'
@@ -129,8 +128,11 @@ function complete(
       if (more && code === 'NOT_FOUND') return undefined
       if (code !== 'NO_PROVIDERS' && code !== 'NO_PEER') throw error
 
-      const why = advise`${root} is not pinned, because some of its blocks are missing from what was imported; import the other CAR files with it. ${sentenceOf(error)}`
-      if (code === 'NO_PEER') throw new NodeError(code, why, { cause: error })
+      const missing = `${root} is not pinned, because some of its blocks are missing from what was imported`
+      const mend = 'import all of its CAR files in one command'
+      if (code === 'NO_PEER') throw new NodeError(code, `${missing}; ${mend}`, { cause: error })
+
+      const why = `${missing}; ${mend}. ${sentenceOf(error)}`
       throw new ExchangeError(code, why, { retryable: true, cause: error })
     }
   })
