@@ -88,6 +88,7 @@ export const pin = object({
   ref: optional(text('present only for an unfinished pin: what `background` was asked to pin')),
   fetched: optional(count('for an unfinished pin: the bytes that are here')),
   alsoAs: optional(text('the other version of the CID, if that is pinned too, or stays pinned after a removal')),
+  stays: optional(flag('after the removal of a followed name: the content is still pinned in another way')),
   label: optional(text('display name; not necessarily unique')),
   forNames: optional(flag('only names keep it, so it ends when they change')),
   by: optional(text<PeerId>('the peer that created the pin')),

@@ -75,11 +75,12 @@ export const registerPins: Register = (parent) => {
         const unpinned = await peer.pinRemove(ref, options)
         const isFinal = skipsTrash || unpinned.final
         const until = isFinal ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
-        const outcome = unpinned.ref === undefined ? `no longer pinned${until}` : 'canceled'
+        const ended = unpinned.stays ? 'no longer followed, but still pinned' : `no longer pinned${until}`
+        const outcome = unpinned.ref === undefined ? ended : 'canceled'
         await output.result(unpinned, `${oneLine(ref)}  ${outcome}`, unpinned.cid)
         if (unpinned.note) output.say(unpinned.note)
         // Content that is also pinned under its other CID version is not released.
-        if (!unpinned.alsoAs && unpinned.ref === undefined) released.push(unpinned)
+        if (!unpinned.alsoAs && !unpinned.stays && unpinned.ref === undefined) released.push(unpinned)
       }
 
       const isFreedSoon = skipsTrash || released.every(({ final }) => final)

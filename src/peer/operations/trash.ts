@@ -18,6 +18,7 @@ import type { Operations } from '../ground/in-flight.ts'
 import { requireUnnamed } from '../ground/names/names.ts'
 import { declaredSize } from '../ground/pins/declared-size.ts'
 import { unpinnedInfo } from '../ground/pins/pin-info.ts'
+import { pinLabeledWithName, requireMadeByRef } from '../ground/pins/pin-of-ref.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
 import { rootOf } from '../ground/reading/content.ts'
@@ -77,13 +78,16 @@ async function isPinned({ pinning }: TrashDeps, cid: CID, signal: AbortSignal): 
   }
 }
 
-function unpin(
+async function unpin(
   { reading, pinning, online }: TrashDeps,
   ref: string,
   { now, force, ...options }: Options<'pinRemove'>,
 ): Promise<PinInfo> {
-  return reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {
+  const labeled = await pinLabeledWithName(pinning(), ref, options)
+
+  return await reading.run(labeled?.toString() ?? ref, 'pin rm', options, async (content, resolved, signal) => {
     const cid = await rootOf(content, resolved, signal)
+    await requireMadeByRef(pinning(), { ref, cid, ipnsNames: resolved.ipnsNames }, { signal })
 
     const components = online()?.components
     if (!force && components) await requireUnnamed(components, cid, { signal })

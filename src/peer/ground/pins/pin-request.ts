@@ -8,6 +8,8 @@ import { advise } from '../../../base/suggestions.ts'
 import { PinsError } from '../../../content/pins/errors.ts'
 import { expiryTagOf } from '../../../content/pins/name-tags.ts'
 import type { PinOptions } from '../../../content/pins/types.ts'
+import { normalizeRef } from '../../../core/input/pasted-ref.ts'
+import { parseIpnsRef } from '../../../core/ipns-name.ts'
 import { limits } from '../../../core/limits.ts'
 import { lastName, parseRef } from '../../../core/ref.ts'
 import type { Expiry } from '../../../core/roots.ts'
@@ -84,15 +86,26 @@ function requireFutureExpiry(expiresMs: number, nowMs: number): void {
   throw new NodeError('REQUEST_INVALID', 'the expiry of a pin must be in the future, and before the year 275760')
 }
 
-/** The default label for a pin of this REF: its last path segment, or undefined if that is a CID. */
+/** The default label for a pin of this REF: an IPNS name itself, or the last path segment unless that is a CID. */
 export function defaultLabelOf(ref: string): string | undefined {
   const name = lastName(ref)
+  if (ipnsRefIn(ref)?.path.length === 0) return `/ipns/${name}`
 
   try {
     parseRef(name)
     return undefined
   } catch {
     return name
+  }
+}
+
+/** Undefined for any text that is not a valid IPNS name, with or without a path. */
+export function ipnsRefIn(text: string): ReturnType<typeof parseIpnsRef> {
+  try {
+    return parseIpnsRef(normalizeRef(text))
+  } catch {
+    // A label may be any text, and an invalid REF is reported when it is resolved.
+    return undefined
   }
 }
 

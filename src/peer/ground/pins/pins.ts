@@ -8,7 +8,7 @@ import { limits } from '../../../core/limits.ts'
 import type { LinksOf } from '../../../core/ports.ts'
 import { touchSmallDag } from '../../../core/small-dag.ts'
 import { requireWithin, type SizeLimit } from '../reading/size-limit.ts'
-import { type PinRequestOptions, requireValidLabel } from './pin-request.ts'
+import { ipnsRefIn, type PinRequestOptions, requireValidLabel } from './pin-request.ts'
 import type { PinningDeps } from './pinning-deps.ts'
 import { pinsetOf } from './pinset.ts'
 import type { StoredDag } from './pinset-types.ts'
@@ -36,7 +36,11 @@ export async function pinContent(
   if (dagBytes === undefined && needsSize) estimate = await estimateOf(pinning, cid, { ...request, signal })
   requireWithin(request, estimate.dagBytes)
 
-  return await pinset.pin(cid, request, { ...options, estimate })
+  // An IPNS name as a label says that the name has made the pin (pin-of-ref.ts), so an existing pin does not get one.
+  const isByName = ipnsRefIn(request.defaultLabel ?? '') !== undefined
+  const isOlder = isByName && (await pinset.requestsOf(cid, { signal })).ids.length > 0
+
+  return await pinset.pin(cid, isOlder ? { ...request, defaultLabel: undefined } : request, { ...options, estimate })
 }
 
 /** Pins a small DAG that is stored here, in one commit. Undefined, with nothing pinned, for any other DAG. */

@@ -21,6 +21,13 @@ interface KeptVersionsDeps extends SuccessorDeps {
   follows: () => NameFollow[]
 }
 
+export interface Ending extends Abortable {
+  /** The follow's pins end with it. Other pins of the same content stay. */
+  unpins?: boolean | undefined
+  /** Skips the trash. */
+  now?: boolean | undefined
+}
+
 const prefixOf = ({ id }: NameFollow): string => `follow/${id}/`
 const rootNameOf = (follow: NameFollow, cid: CID): string =>
   prefixOf(follow) + sha256Text(`${cid.toV1()}`, 'hex').slice(0, 32)
@@ -85,8 +92,8 @@ export class KeptVersions {
     }
   }
 
-  /** The last version becomes an ordinary pin, if it was pinned. So does one that something still needs. */
-  async end(follow: NameFollow, options: Abortable): Promise<void> {
+  /** A pinned version that is still held becomes an ordinary pin; with `unpins`, only if a name points to it. */
+  async end(follow: NameFollow, { unpins, now, ...options }: Ending): Promise<void> {
     const { store } = this.#deps
     await this.releaseEarlier(follow, options)
 
@@ -94,11 +101,17 @@ export class KeptVersions {
       const cid = store.pins.kept(name)!
       const { ids, isKeptByName } = await pinsetOf(this.#deps.pinning()).requestsOf(cid, options)
       const request = { copies: follow.copies, defaultLabel: follow.ref }
-      if (follow.isPinned && isKeptByName && ids.length === 0)
-        await pinContent(this.#deps.pinning(), cid, request, options)
+      const isOnlyPin = follow.isPinned && isKeptByName && ids.length === 0
+      const stays = isOnlyPin && (!unpins || (await nameInTheWay(this.#deps, cid, options)) !== undefined)
+      if (stays) await pinContent(this.#deps.pinning(), cid, request, options)
 
-      await this.#release(follow, cid, options)
+      await this.#release(follow, cid, { ...options, now: now && isOnlyPin && !stays })
     }
+  }
+
+  /** Undefined if nobody has pinned the content. */
+  statusOf(cid: CID, options: Abortable): Promise<PinInfo | undefined> {
+    return statusIfPinned(this.#deps, cid, options)
   }
 
   /** True while a name points to a pinned version, or the current one lacks its copies. */
@@ -113,10 +126,10 @@ export class KeptVersions {
     return (await nameInTheWay(this.#deps, cid, options)) !== undefined
   }
 
-  async #release(follow: NameFollow, cid: CID, { signal }: Abortable): Promise<void> {
+  async #release(follow: NameFollow, cid: CID, { now = false, signal }: Ending): Promise<void> {
     const pins = clusterPins(this.#deps.pinning())
     // An automatic removal would leave every version in the holders' custody, where a stranger could fill their disks.
-    if (follow.isPinned) await pins?.unpin(cid, { tag: followTagOf(follow.id), signal })
+    if (follow.isPinned) await pins?.unpin(cid, { tag: followTagOf(follow.id), isFinal: now, signal })
 
     await this.#turns.run(async () => {
       if (follow.isPinned && !pins) await this.#unpinLocally(follow, cid)

@@ -20,8 +20,10 @@ import type { Table } from '../../../core/ports.ts'
 import { endingAtTotal, fetchingAndWriting } from '../../../core/progress.ts'
 import { lastName } from '../../../core/ref.ts'
 import { timeOf } from '../../../core/units.ts'
+import { unpinnedInfo } from '../../ground/pins/pin-info.ts'
 import { withNote } from '../../ground/pins/pin-notes.ts'
 import { requireValidPinRequest } from '../../ground/pins/pin-request.ts'
+import { clusterPins } from '../../ground/pins/pinning-deps.ts'
 import { waitForCopies } from '../../ground/pins/wait-for-copies.ts'
 import type { KeyOptions } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -30,7 +32,7 @@ import { hasMarker, originalsTable } from '../../sharing/tickets/follow/from-sto
 import { requireApartFromHome } from '../../sharing/tickets/guest/target.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import { type Checked, NameFollower, type NameFollowerDeps } from './follower.ts'
-import { KeptVersions } from './kept-versions.ts'
+import { type Ending, KeptVersions } from './kept-versions.ts'
 import { type FollowRequest, followedRefOf, requireFollowable } from './request.ts'
 import { followRows, type NameFollow, subjectOf } from './row.ts'
 
@@ -123,7 +125,7 @@ export class NameFollows {
   }
 
   /** `given` is a directory, or a name that is followed as a pin or in one directory. Undefined if there is none. */
-  async remove(given: string, options: Abortable): Promise<{ path: string } | undefined> {
+  async remove(given: string, options: Ending): Promise<{ path: string } | undefined> {
     const ref = followedRefOf(given, this.#deps.reading.dnslinks)
     const ofName = this.#rows().filter((follow) => follow.ref === ref)
     const subject = ofName.length === 1 ? subjectOf(ofName[0]!) : (ref ?? (await futurePath(given)))
@@ -140,7 +142,7 @@ export class NameFollows {
   /** `pin rm` of a followed name ends the follow too. A version that is removed by its CID is pinned again. */
   async aroundUnpin(
     given: string,
-    options: Abortable & KeyOptions,
+    options: Omit<Ending, 'unpins'> & KeyOptions,
     unpin: (ref: string) => Promise<PinInfo>,
   ): Promise<PinInfo> {
     // An access key neither sees nor ends a follow.
@@ -148,13 +150,13 @@ export class NameFollows {
 
     const follows = this.#rows().filter(({ isPinned, current }) => isPinned && current)
     const ref = follows.length > 0 ? followedRefOf(given, this.#deps.reading.dnslinks) : undefined
-    const ending = follows.find((follow) => subjectOf(follow) === ref)
-    if (ending) await this.remove(ending.ref, options)
+    const ofName = follows.filter((follow) => follow.ref === ref)
+    if (ofName.length > 0) return await this.#unpinName(ofName, options)
 
-    const info = await unpin(ending ? `${ending.current!.cid}` : given)
+    const info = await unpin(given)
     const removed = parseCid(info.cid)?.toV1()
-    const staying = follows.find((follow) => follow !== ending && follow.current!.cid.toV1().equals(removed))
-    if (!staying) return ending ? withNote(info, `${ending.ref} is no longer followed`) : info
+    const staying = follows.find((follow) => follow.current!.cid.toV1().equals(removed))
+    if (!staying) return info
 
     const subject = subjectOf(staying)
     this.#running.get(subject)?.loop?.wake()
@@ -162,6 +164,26 @@ export class NameFollows {
       info,
       `it is pinned again, since ${staying.ref} is followed; '${commands.followRm(subject)}' ends that`,
     )
+  }
+
+  /** Ends only the follow's own pin, since the author chooses the content. Throws REQUEST_INVALID. */
+  async #unpinName(ofName: NameFollow[], { now, signal }: Ending): Promise<PinInfo> {
+    const { versions, state } = this.#deps
+    const { ref, directory, current } = ofName.find((follow) => follow.directory === undefined) ?? ofName[0]!
+    if (directory !== undefined)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        advise`'${directory}' follows ${ref} and keeps it pinned; run '${commands.followRm(directory)}' first`,
+      )
+
+    await this.remove(ref, { unpins: true, now, signal })
+    const cid = `${current!.cid}`
+    const note = `${ref} is no longer followed`
+    const other = await versions.statusOf(current!.cid, { signal })
+    if (!other) return { ...unpinnedInfo(cid), ...(!clusterPins(state.pinning()) && { final: true }), note }
+
+    const stays = `the content has another pin or a name, and stays pinned; '${commands.pinRm(cid)}' removes it`
+    return withNote({ ...other, stays: true, note }, stays)
   }
 
   /** Throws REQUEST_INVALID if the path overlaps a directory that follows a name, unless it is that of `ref`. */
@@ -237,7 +259,7 @@ export class NameFollows {
     })
   }
 
-  async #end(follow: NameFollow, options: Abortable): Promise<void> {
+  async #end(follow: NameFollow, options: Ending): Promise<void> {
     const { versions, ports } = this.#deps
     await versions.end(follow, options)
 

@@ -144,6 +144,7 @@ test('`follow rm` leaves an ordinary pin, and `pin rm` of the name ends both', a
   assert.deepEqual(await followsOf(peer), [])
   assert.deepEqual(await Array.fromAsync(peer.pinList(), (pin) => [pin.cid, pin.forNames]), [[cid, undefined]])
 
+  await peer.pinRemove(name)
   await peer.pinAdd(name, follow)
   await peer.pinRemove(name)
   await peer.gc()

@@ -1,0 +1,61 @@
+// `pin rm` of somebody else's IPNS name between real peers. The author cannot choose which of the user's pins ends.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { addText } from '../../../network/open/homes.ts'
+import { followsOf, isStored, pinsOf, withAuthor } from './author.ts'
+
+for (const where of ['an open peer', 'a member'])
+  test(`on ${where}, removing a followed name ends only the follow's pin`, async (t) => {
+    const { author, name, point, publish, openPeer, member, path } = await withAuthor(t)
+    const peer = await (where === 'a member' ? member() : openPeer())
+    const options = { follow: true, public: where === 'a member' }
+    const own = await addText(peer, 'my only copy')
+
+    await point(await addText(author, 'my only copy'))
+    await peer.pinAdd(name, options)
+    const kept = await peer.pinRemove(name, { now: true, force: true })
+    assert.deepEqual([kept.cid, kept.stays, kept.label], [own, true, undefined])
+    assert.match(kept.note, /stays pinned/)
+    await assert.rejects(peer.pinRemove(name))
+    await peer.gc()
+    assert.deepEqual([await followsOf(peer), await pinsOf(peer), isStored(peer, own)], [[], [own], true])
+
+    const version = await publish({ notes: 'one' })
+    await peer.pinAdd(name, options)
+    assert.equal((await peer.pinRemove(name)).stays, undefined)
+    assert.deepEqual(await pinsOf(peer), [own])
+
+    await peer.get(name, { ...options, pin: true, output: path('set') })
+    await assert.rejects(peer.pinRemove(name), { code: 'REQUEST_INVALID', message: /follows/ })
+    await peer.follows.remove(path('set'))
+    assert.equal((await peer.pinRemove(name)).cid, version)
+    assert.deepEqual(await pinsOf(peer), [own])
+  })
+
+test('a name that is not followed removes the pin that it has made, or none', async (t) => {
+  const { author, name, point, publish, openPeer } = await withAuthor(t)
+  const peer = await openPeer()
+  const own = (await peer.add(Buffer.from('mine'), { label: 'notes' })).cid
+
+  const first = await publish({ notes: 'one' })
+  await peer.pinAdd(name)
+  await point(await addText(author, 'mine'))
+  assert.equal((await peer.pinRemove(name)).cid, first)
+  await assert.rejects(peer.pinRemove(name), { code: 'REQUEST_INVALID', message: new RegExp(own) })
+
+  await publish({ notes: 'two', other: 'other' })
+  const part = (await peer.pinAdd(`${name}/notes`)).cid
+  await peer.pinAdd(`${name}/other`)
+  await peer.pinRemove(`${name}/other`)
+  await publish({ notes: 'mine' })
+  await assert.rejects(peer.pinRemove(`${name}/notes`), { code: 'REQUEST_INVALID' })
+  assert.deepEqual(await pinsOf(peer), [own, part].sort())
+
+  const unlabeled = await addText(peer, 'no label')
+  await point(await addText(author, 'no label'))
+  await peer.pinAdd(name)
+  await assert.rejects(peer.pinRemove(name), { code: 'REQUEST_INVALID', message: new RegExp(unlabeled) })
+
+  const ownName = (await peer.names.publish(own)).name
+  assert.equal((await peer.pinRemove(ownName, { force: true })).cid, own)
+})
