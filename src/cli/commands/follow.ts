@@ -32,7 +32,8 @@ export const registerFollow: Register = (parent) => {
 }
 
 function followLine({ path, name, cid, previous, state, checked, why, updated, snapshot }: FollowInfo): string {
-  const standing = checked ? `${state} at ${checked}` : state
+  const isBehind = state === 'waiting' || state === 'refused'
+  const standing = checked ? `${state}${isBehind ? ', last checked' : ' at'} ${checked}` : state
   const lastChange = updated ? `, last changed ${updated}` : ''
   const kind = snapshot ? ', from a snapshot that never changes' : ''
   const source = name && name !== path ? `, from ${name}` : ''

@@ -65,6 +65,9 @@ export interface Checked extends Partial<Updated> {
   sources?: FetchReport['sources']
 }
 
+const unanswered = (): RoutingError =>
+  new RoutingError('IPNS_NOT_FOUND', 'no other peer could be asked for a newer record of the name', { retryable: true })
+
 export class NameFollower extends WakeableWorker {
   readonly name = 'following a name'
   follow: NameFollow
@@ -74,10 +77,13 @@ export class NameFollower extends WakeableWorker {
   #setback: Setback | undefined
   #pollMs = pollBounds.mostMs
   #failures = 0
+  /** The time of the last lookup that another DHT server has answered. */
+  #checked: string | undefined
   #refusal: { source: string; error: unknown; count: number; untilMs: number } | undefined
 
-  constructor(deps: NameFollowerDeps, follow: NameFollow) {
+  constructor(deps: NameFollowerDeps, follow: NameFollow, checked?: string) {
     super()
+    this.#checked = checked
     this.#deps = deps
     this.follow = follow
     this.directory = follow.directory === undefined ? undefined : new FollowedDirectory(deps.ports, follow.directory)
@@ -114,9 +120,12 @@ export class NameFollower extends WakeableWorker {
       // The current version needs no network, so it comes first. A newer one may end what keeps it from being restored.
       const restoring = this.#restoreCurrent(repins, options)
       await restoring.catch(handledElsewhere)
-      const checked = (await this.#update(options)) ?? (await restoring)
+      const { adopted, isAnswered } = await this.#update(options)
+      const checked = adopted ?? (await restoring)
 
-      this.#noteChecked()
+      if (isAnswered) this.#noteChecked()
+      else if (adopted) this.#noteFailure(unanswered())
+      else throw unanswered()
       return checked
     } catch (error) {
       if (!options.signal.aborted) this.#noteFailure(error)
@@ -147,12 +156,14 @@ export class NameFollower extends WakeableWorker {
     return { pinned, ...(await this.#write(cid, version, async () => {}, options)) }
   }
 
-  /** Undefined if the name has no new version. */
-  async #update(options: Options): Promise<Checked | undefined> {
+  /** `adopted` is undefined if the name has no new version. */
+  async #update(options: Options): Promise<{ adopted: Checked | undefined; isAnswered: boolean }> {
     const { ports, state } = this.#deps
     await using source = new VersionSource(this.#deps, this.follow)
     const resolved = await source.resolve(options.signal)
     const names = resolved.ipnsNames ?? []
+    const isAnswered = await source.isAnswered(resolved, options.signal)
+    if (isAnswered) this.#checked = timeOf(ports.clock.nowMs())
 
     const ttlMs = Math.min(...names.map(({ record }) => record.ttlMs))
     const mostMs = source.isCostly ? outsidePollMostMs : pollBounds.mostMs
@@ -173,7 +184,7 @@ export class NameFollower extends WakeableWorker {
     if (isPinned) await state.needOnline().components.ipns.keep(names, current!.cid, options)
 
     if (checked) ports.log.info(`${subjectOf(this.follow)} is now at ${current!.cid}`)
-    return checked
+    return { adopted: checked, isAnswered }
   }
 
   async #adoptUnlessRefused(source: VersionSource, resolved: MatchedRef, options: Options): Promise<Checked> {
@@ -252,15 +263,18 @@ export class NameFollower extends WakeableWorker {
     this.follow = follow
   }
 
+  #withChecked(standing: Standing): Standing {
+    return this.#checked === undefined ? standing : { ...standing, checked: this.#checked }
+  }
+
   #noteChecked(): void {
-    const checked = timeOf(this.#deps.ports.clock.nowMs())
     const missing = this.directory?.missing
     if (missing?.listed.length) {
-      this.#report({ state: 'incomplete', checked, why: sentenceOf(new IncompleteError(missing)) }, 'local')
+      this.#report({ state: 'incomplete', why: sentenceOf(new IncompleteError(missing)) }, 'local')
       return
     }
 
-    this.standing = { state: 'current', checked }
+    this.standing = this.#withChecked({ state: 'current' })
     this.#setback = undefined
   }
 
@@ -276,7 +290,7 @@ export class NameFollower extends WakeableWorker {
     const what = `${subject} does not have the newest version of its name: ${standing.why}`
     if (cause !== this.#setback?.cause) this.#deps.ports.log.warn(what)
 
-    this.standing = standing
+    this.standing = this.#withChecked(standing)
     this.#setback = {
       subject: `follow ${subject}`,
       what,

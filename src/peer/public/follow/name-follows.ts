@@ -211,7 +211,9 @@ export class NameFollows {
     const subject = subjectOf(request)
 
     return this.#exclusively(subject, async () => {
-      const follower = new NameFollower(this.#deps, await this.#rowFor(request, options))
+      const follow = await this.#rowFor(request, options)
+      const checked = follow.current && this.#running.get(subject)?.follower.standing.checked
+      const follower = new NameFollower(this.#deps, follow, checked)
       const superseded = new AbortController()
       const stop = async (): Promise<void> =>
         superseded.abort(new NodeError('REQUEST_INVALID', `another command has changed the follow of ${subject}`))

@@ -4,14 +4,17 @@
 import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { LongOptions } from '../../../api/operation.ts'
+import { codeOf } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { Seen } from '../../../content/files/read/dag.ts'
 import { spaceFor, spareOf } from '../../../content/store/disk-space.ts'
 import { impliedBytes, inlineBytes, isPrivateBlock } from '../../../core/block.ts'
+import { ipnsKeyOf } from '../../../core/ipns-name.ts'
 import type { BlockReader, FetchReport, Lease, LinksOf } from '../../../core/ports.ts'
 import type { Progress } from '../../../core/progress.ts'
+import { isOwnIpnsName } from '../../ground/pins/pin-of-ref.ts'
 import { type PathTarget, resolveWithParents } from '../../ground/pins/pinned-path.ts'
 import { type Content, contentOf } from '../../ground/reading/content.ts'
 import { type MatchedRef, resolveRef } from '../../ground/reading/refs.ts'
@@ -68,6 +71,27 @@ export class VersionSource implements AsyncDisposable {
     const { ipns } = this.#isPrivate ? await this.#openOutside() : state.needOnline().components
 
     return await resolveRef(this.#follow.ref, outsideResolvers(ipns), { signal, dnslinks: reading.dnslinks })
+  }
+
+  /**
+   * False if the records can only be those that this peer had already, because no other DHT server answers. A hub is
+   * itself where authors put their records, and a host outside begins without any.
+   */
+  async isAnswered({ ipnsNames = [] }: MatchedRef, signal: AbortSignal): Promise<boolean> {
+    const { state } = this.#deps
+    if (this.#isPrivate || state.config().hub) return true
+
+    for (const { name } of ipnsNames) {
+      if (await isOwnIpnsName(state.pinning(), name, { signal })) continue
+
+      try {
+        return (await state.needOnline().host.dht.closest(ipnsKeyOf(name), { signal })).length > 0
+      } catch (error) {
+        if (codeOf(error) !== 'NO_DHT_SERVERS') throw error
+        return false
+      }
+    }
+    return true
   }
 
   /** Throws DAG_TOO_LARGE, NO_ROOM and what a fetch throws. */

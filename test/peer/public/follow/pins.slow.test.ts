@@ -4,7 +4,7 @@ import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { dayMs } from '../../../../src/base/quantities.ts'
 import { link, storeOf } from '../../../interfaces/library/peers.ts'
-import { addText } from '../../../network/open/homes.ts'
+import { addText, open } from '../../../network/open/homes.ts'
 import { bytesOf, MiB } from '../../../twins/cluster.ts'
 import { until } from '../../../twins/until.ts'
 import { listAt } from '../publishing/stranger.ts'
@@ -149,6 +149,24 @@ test('`follow rm` leaves an ordinary pin, and `pin rm` of the name ends both', a
   await peer.pinRemove(name)
   await peer.gc()
   assert.deepEqual([await followsOf(peer), isStored(peer, cid)], [[], false])
+})
+
+test('a name counts as checked only if another peer has answered, or on a hub', async (t) => {
+  const { author, name, publish, openPeer, start } = await withAuthor(t)
+  const cid = await publish({ notes: 'one' })
+  const peer = await openPeer()
+  await peer.pinAdd(name, follow)
+  await author.close()
+  const closed = new Date().toISOString()
+
+  await assert.rejects(peer.pinAdd(name, follow), { code: 'IPNS_NOT_FOUND', message: /no other peer/ })
+  const info = await untilFollow(peer, ({ state }) => state !== 'unchecked')
+  assert.deepEqual([info.state, info.cid, info.checked <= closed], ['waiting', cid, true])
+
+  await peer.close()
+  const hub = await start('follower', { ...open, hub: true, bootstrap: [] })
+  await hub.pinAdd(name, follow)
+  assert.equal((await followsOf(hub))[0].state, 'current')
 })
 
 test('a request that fails follows nothing', async (t) => {
