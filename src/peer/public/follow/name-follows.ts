@@ -28,7 +28,7 @@ import { waitForCopies } from '../../ground/pins/wait-for-copies.ts'
 import type { KeyOptions } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
-import { hasMarker, originalsTable } from '../../sharing/tickets/follow/from-store.ts'
+import { hasMarker, hasMoved, originalsTable } from '../../sharing/tickets/follow/from-store.ts'
 import { requireApartFromHome } from '../../sharing/tickets/guest/target.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import { type Checked, NameFollower, type NameFollowerDeps } from './follower.ts'
@@ -101,6 +101,7 @@ export class NameFollows {
       const request = requireFollowable(given, options, reading.dnslinks)
       const path = await futurePath(options.output ?? lastName(request.ref))
       await this.#requireFree(path, request.ref)
+      await this.#takeOverMoved(path, request.ref)
 
       const onProgress = fetchingAndWriting(options.onProgress)
       const { follower, ...checked } = await this.#add({ ...request, directory: path }, { signal, onProgress })
@@ -201,6 +202,24 @@ export class NameFollows {
 
     this.requireUnfollowed(path, ref)
     for await (const followed of ticketFollows()) requireApart(path, followed.path)
+  }
+
+  /** If the directory was followed at another path, that follow continues here. */
+  async #takeOverMoved(path: string, ref: string): Promise<void> {
+    if (this.#rowOf(path)) return
+
+    for (const follow of this.#rows()) {
+      const from = follow.directory
+      if (follow.ref !== ref || from === undefined || !(await hasMoved(follow, { from, to: path }))) continue
+
+      return await this.#exclusively(from, async () => {
+        const moved = this.#rowOf(from)
+        if (!moved || this.#rowOf(path)) return
+
+        const value = followRows.encode({ ...moved, directory: path })
+        await this.#table.write([{ delete: keyOf(from) }, { put: keyOf(path), value }])
+      })
+    }
   }
 
   /** Resolves after the first update. If a new follow gets no version, nothing is followed. */

@@ -1,7 +1,7 @@
 // `get --follow` of an IPNS name between real peers. Repeating the call checks the name at once, and so does a restart.
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
-import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import * as dagPb from '@ipld/dag-pb'
@@ -56,6 +56,29 @@ test('with `pin`, the version in the directory is pinned', async (t) => {
   const second = await publish({ notes: 'two' })
   await peer.get(name, options)
   assert.deepEqual([await pinsOf(peer), await filesIn(path('set'))], [[second], { notes: 'two' }])
+})
+
+test('a moved directory continues its follow, and another one does not take it over', async (t) => {
+  const { name, publish, openPeer, path } = await withAuthor(t)
+  const peer = await openPeer()
+  const pathsOf = async () => (await followsOf(peer)).map((info) => info.path).sort()
+  await mkdir(path('set'))
+  await writeFile(path('set/mine'), 'had first')
+  await publish({ a: 'one', mine: 'had first' })
+  await peer.get(name, { follow: true, pin: true, output: path('set') })
+
+  await rename(path('set'), path('moved'))
+  await mkdir(path('other/.potluck-follow'), { recursive: true })
+  await peer.get(name, { follow: true, output: path('other') })
+  assert.deepEqual(await pathsOf(), [path('other'), path('set')])
+
+  await peer.get(name, { follow: true, output: path('moved') })
+  assert.deepEqual(await pathsOf(), [path('moved'), path('other')])
+
+  const second = await publish({ a: 'two' })
+  await peer.get(name, { follow: true, output: path('moved') })
+  assert.deepEqual(await filesIn(path('moved')), { a: 'two', mine: 'had first' })
+  assert.deepEqual(await pinsOf(peer), [second])
 })
 
 test('a version that cannot be written changes no file', async (t) => {

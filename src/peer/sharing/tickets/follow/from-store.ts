@@ -22,6 +22,7 @@ import { applyChanges, emptyTrash } from './apply.ts'
 import { Originals } from './originals.ts'
 import { type Change, changesBelow, type Versions } from './plan.ts'
 import { putStagingTree, stageWith, stagingOf } from './stage.ts'
+import { hasVersionMarker, markVersion } from './version-marker.ts'
 import { WatchedDirectories } from './watched.ts'
 
 type Deps = Pick<OnlineDeps, 'store' | 'clock' | 'random'>
@@ -66,6 +67,14 @@ export async function hasMarker(top: string): Promise<boolean> {
   return (await describe(join(top, followDirectory)))?.isDirectory() === true
 }
 
+/** True if the directory that the follow has written is no longer at `from`, and is at `to` now. */
+export async function hasMoved({ id, bases }: Follow, { from, to }: { from: string; to: string }): Promise<boolean> {
+  if (await hasMarker(from)) return false
+
+  const marks = await Promise.all(bases.map((version) => hasVersionMarker(to, { firstPath: id, version })))
+  return marks.includes(true)
+}
+
 export class FollowedDirectory {
   /** What the last update could not write. */
   missing = new MissingEntries()
@@ -101,7 +110,10 @@ export class FollowedDirectory {
       throw new FilesError('NOT_DIRECTORY', `only a directory can be followed, and ${cid} is none`)
     requireWithin(follow, version.extentOf(cid).bytes)
 
-    if (!follow.current) await makeFolders(join(this.#top, followDirectory))
+    if (!follow.current) {
+      await makeFolders(join(this.#top, followDirectory))
+      await markVersion(this.#top, { firstPath: follow.id, version: undefined })
+    }
     await this.requireMarker()
 
     try {
@@ -118,7 +130,8 @@ export class FollowedDirectory {
     const { cid, version, signal } = update
     const top = this.#top
 
-    const originals = new Originals(originalsTable(store, follow), { path: top, firstPath: top })
+    // The follow's ID stands for the directory in its records, so that they stay valid when it moves.
+    const originals = new Originals(originalsTable(store, follow), { path: top, firstPath: follow.id })
     const nameChecks = new NameChecks(random)
     const versions: Versions = {
       top,
@@ -146,6 +159,7 @@ export class FollowedDirectory {
     const nowMs = Math.floor(clock.nowMs())
     const setAside = await applyChanges(versions, staged.ready, nowMs)
     await originals.forget(staged.ready.map(({ names }) => join(top, ...names)))
+    await markVersion(top, { firstPath: follow.id, version: cid })
     this.missing = versions.missing
 
     // The store keeps the previous version, and can give up its space. Older trash may be that of a ticket.
