@@ -1,5 +1,5 @@
-// Measures the library: beside Helia, with many pins, with batches, with new roots over old DAGs, and with a site. It
-// prints the tables of docs/reference/performance.md. Run it after `npm run build`:
+// Measures the library: beside Helia, with many pins, with batches, with new roots over old DAGs, and with a site.
+// Run it after `npm run build`:
 //   npm run bench:library -- [helia] [records] [batches] [roots] [sites]
 //     [--records 0,2000,20000] [--batches 1,1000] [--chain 100,3000] [--tree 100,5000] [--files 300,30000]
 import { join } from 'node:path'

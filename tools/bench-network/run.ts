@@ -1,5 +1,5 @@
-// Measures peers as processes on loopback: small writes with more members, a crowd at a slow seeder, and tickets. It
-// prints figures of docs/reference/performance.md. Linux only.
+// Measures peers as processes on loopback: small writes with more members, a crowd at a slow seeder, and tickets.
+// Linux only.
 //   npm run bench:network -- [members] [crowd] [tickets] [--members 3,9,18] [--writes 60] [--fetchers 8] [--mb 100]
 import { parseArgs } from 'node:util'
 import { printTables, sizesOf } from '../bench-tables.ts'
