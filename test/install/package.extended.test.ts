@@ -115,7 +115,6 @@ test('a typed library from the tarball with npm 10 and Node.js 26, within the si
   await checkLibrary(project, user)
 
   const modules = join(project, 'node_modules')
-  // Every other test of the project runs on a newer Node.js than this oldest supported one.
   await mainJob(join(modules, '.bin', script('potluck')), jobEnv(user), { hasFuse: !noFuse })
   for (const system of ['linux-x64', 'linux-arm64', 'darwin-arm64'])
     assert.ok(existsSync(join(modules, 'potluck/dist/fuse/prebuilds', system)), `FUSE for ${system}`)
