@@ -7,7 +7,7 @@ import { advise } from '../../../base/suggestions.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { MatchedRef } from '../reading/refs.ts'
-import { defaultLabelOf, ipnsRefIn } from './pin-request.ts'
+import { ipnsRefIn } from './pin-request.ts'
 import type { PinningDeps } from './pinning-deps.ts'
 import { pinsetOf } from './pinset.ts'
 
@@ -39,8 +39,8 @@ export async function pinLabeledWithName(
 }
 
 /**
- * For a REF that has led to `cid`. If it has passed somebody else's IPNS name, the pin must be the only one with the
- * REF's default label. Throws REQUEST_INVALID and NOT_PINNED.
+ * For a REF that has led to `cid`, and is no pin's label. It must not have passed somebody else's IPNS name.
+ * Throws REQUEST_INVALID and NOT_PINNED.
  */
 export async function requireMadeByRef(
   pinning: PinningDeps,
@@ -51,10 +51,6 @@ export async function requireMadeByRef(
   if (areOwn.every(Boolean)) return
 
   await pinsetOf(pinning).status(cid, options)
-  const defaultLabel = defaultLabelOf(ref)
-  const pins = await pinsLabeled(pinning, (label) => label === defaultLabel, options)
-  if (pins.length === 1 && pins[0]!.toV1().equals(cid.toV1())) return
-
   throw new NodeError(
     'REQUEST_INVALID',
     advise`'${ref}' points where its author chooses, now to a pin that you may have made in another way; '${commands.pinLs()}' shows the pins, and '${commands.pinRm(`${cid}`)}' removes that one`,

@@ -9,7 +9,7 @@ import { PinsError } from '../../../content/pins/errors.ts'
 import { expiryTagOf } from '../../../content/pins/name-tags.ts'
 import type { PinOptions } from '../../../content/pins/types.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
-import { parseIpnsRef } from '../../../core/ipns-name.ts'
+import { formatIpnsName, parseIpnsRef } from '../../../core/ipns-name.ts'
 import { limits } from '../../../core/limits.ts'
 import { lastName, parseRef } from '../../../core/ref.ts'
 import type { Expiry } from '../../../core/roots.ts'
@@ -86,11 +86,12 @@ function requireFutureExpiry(expiresMs: number, nowMs: number): void {
   throw new NodeError('REQUEST_INVALID', 'the expiry of a pin must be in the future, and before the year 275760')
 }
 
-/** The default label for a pin of this REF: an IPNS name itself, or the last path segment unless that is a CID. */
+/** The default label for a pin of this REF: an IPNS name with its path, or the last path segment unless that is a CID. */
 export function defaultLabelOf(ref: string): string | undefined {
-  const name = lastName(ref)
-  if (ipnsRefIn(ref)?.path.length === 0) return `/ipns/${name}`
+  const ipns = ipnsRefIn(ref)
+  if (ipns) return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
 
+  const name = lastName(ref)
   try {
     parseRef(name)
     return undefined

@@ -48,8 +48,9 @@ test('a name that is not followed removes the pin that it has made, or none', as
   await peer.pinAdd(`${name}/other`)
   await peer.pinRemove(`${name}/other`)
   await publish({ notes: 'mine' })
+  assert.equal((await peer.pinRemove(`${name}/notes`)).cid, part)
   await assert.rejects(peer.pinRemove(`${name}/notes`), { code: 'REQUEST_INVALID' })
-  assert.deepEqual(await pinsOf(peer), [own, part].sort())
+  assert.deepEqual(await pinsOf(peer), [own])
 
   const unlabeled = await addText(peer, 'no label')
   await point(await addText(author, 'no label'))
