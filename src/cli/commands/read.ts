@@ -164,7 +164,8 @@ const registerLs: Register = (parent) =>
       for await (const entry of peer.ls(ref, { recursive: flags.recursive === true, signal })) {
         const shown = oneLine(entry.name)
         const name = entry.type === 'directory' ? `${shown}/` : shown
-        const sizeBytes = entry.size ?? entry.declaredSize
+        // A script tells a directory by its `-`, and would count its content twice in a sum.
+        const sizeBytes = entry.size ?? (output.printsValues ? undefined : entry.declaredSize)
         const size = sizeBytes === undefined ? '-' : formatSize(sizeBytes)
         await output.result(entry, `${entry.cid}  ${size.padStart(10)}  ${name}`)
       }
