@@ -75,7 +75,7 @@ test('a background pin by an IPNS name and a path keeps both', async (t) => {
   const pin = await onlyPin(peer, 'the pin is finished', ({ state }) => state === 'held')
 
   const { store } = rpcOf(peer).deps
-  assert.deepEqual([pin.label, store.pins.paths.to(CID.parse(pin.cid)).map(String)], ['part', [cid]])
+  assert.deepEqual([pin.label, store.pins.paths.to(CID.parse(pin.cid)).map(String)], [`${name}/part`, [cid]])
   assert.ok([...store.table('ipns').range({})].some(([key]) => key.includes('kept')))
 })
 
