@@ -21,8 +21,13 @@ export interface FileIdentity {
 /** How often parked descriptors are checked while nothing else is read. */
 const recheckMs = 10_000
 
+/** How often `isOpenInProgram` looks again while this module is opening files. */
+const looksMax = 8
+
 let isEmbedded = false
 const reading = new Set<number>()
+/** The system lists a descriptor before its `open` has called back and it is in `reading`. */
+const opening = new Set<Promise<unknown>>()
 const parked = new Map<number, Omit<FileIdentity, 'name'>>()
 let nextSweep: Promise<void> | undefined
 let cancelRecheck = (): void => {}
@@ -35,7 +40,13 @@ export function keepProgramLocks(): void {
 export const keepsProgramLocks = (): boolean => isEmbedded
 
 /** Throws the errors of `fs.open`. */
-export async function openForReading(path: string, flags: number): Promise<number> {
+export function openForReading(path: string, flags: number): Promise<number> {
+  const opened: Promise<number> = openAndNote(path, flags).finally(() => opening.delete(opened))
+  opening.add(opened)
+  return opened
+}
+
+async function openAndNote(path: string, flags: number): Promise<number> {
   const descriptor =
     (await takeParked(path, flags)) ?? (await fromCallback<number>((done) => fs.open(path, flags, done)))
   reading.add(descriptor)
@@ -85,7 +96,13 @@ function sweep(): void {
 /** True if the program has the file open. Calls that open it themselves, such as `copyFile`, must then be avoided. */
 export async function isOpenInProgram(path: string): Promise<boolean> {
   const stats = isEmbedded ? await fs.promises.stat(path).catch(useFallback) : undefined
-  return stats !== undefined && filesOpenInProgram()({ ...stats, name: basename(path) })
+  if (!stats) return false
+
+  for (let look = 1; filesOpenInProgram()({ ...stats, name: basename(path) }); look++) {
+    if (opening.size === 0 || look === looksMax) return true
+    await Promise.allSettled(opening)
+  }
+  return false
 }
 
 /** Lists the program's descriptors now, and returns a test of whether one of them is of a given file. */
