@@ -63,6 +63,7 @@ function pinning({ standing = 'member', others = 3 }: { standing?: string; other
   const store = Object.assign(blocks, {
     sizeOf: () => undefined,
     table: () => new MemoryTable(),
+    quota: { admit: (_root, _options, keep) => keep() },
     pins: {
       list: ({ except } = {}) =>
         [...roots.list()].filter((cid) => !except?.(cid.toV1().bytes)).map((cid) => ({ cid, addedMs: 0 })),
