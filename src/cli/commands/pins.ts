@@ -84,7 +84,9 @@ export const registerPins: Register = (parent) => {
       }
 
       const isFreedSoon = skipsTrash || released.every(({ final }) => final)
-      if (released.length > 0) sayWhenSpaceIsFreed(output, { isFreedSoon })
+      if (released.some(({ postponed }) => postponed))
+        output.say(`no space is freed while a member runs a release before 0.7.0; '${commands.status()}' names it`)
+      else if (released.length > 0) sayWhenSpaceIsFreed(output, { isFreedSoon })
     }),
   })
 

@@ -10,6 +10,7 @@ import type { BlockReader, LinksOf } from '../../core/ports.ts'
 import { formatRef, parseRef, type Ref } from '../../core/ref.ts'
 import type { Content } from '../ground/reading/content.ts'
 import { refusePrivateBlock } from '../ground/reading/read-rules.ts'
+import type { MatchedRef } from '../ground/reading/refs.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Caller, RpcDeps } from './deps.ts'
 
@@ -87,7 +88,7 @@ export async function runAt<T>(
   context: RpcContext,
   path: string,
   reason: string,
-  work: (content: PlainContent, ref: Ref, options: Abortable) => Promise<T>,
+  work: (content: PlainContent, ref: MatchedRef, options: Abortable) => Promise<T>,
 ): Promise<T> {
   const { deps, signal, isOffline } = context
   const options = { signal, offline: isOffline, resolved: await resolveIpfsPath(context, path) }

@@ -14,7 +14,8 @@ import { Block, dagJoseCodec, inlineBytes, sha256Code } from '../../core/block.t
 import { limits } from '../../core/limits.ts'
 import type { BlockWriter, Lease, LeaseOptions, LinksOf } from '../../core/ports.ts'
 import { requireUnnamed } from '../ground/names/names.ts'
-import type { PinRequestOptions } from '../ground/pins/pin-request.ts'
+import { pinMeantBy } from '../ground/pins/pin-of-ref.ts'
+import { defaultLabelOf, ipnsRefIn, type PinRequestOptions } from '../ground/pins/pin-request.ts'
 import { keepWayTo, resolveWithParents } from '../ground/pins/pinned-path.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
@@ -25,7 +26,7 @@ import { NodeError } from '../home/errors.ts'
 import { nameAt } from '../node/named-content.ts'
 import { notPublic } from '../node/public-pins.ts'
 import { rpcLimits } from './limits.ts'
-import { cidAt, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
+import { cidOf, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
 
 export type Uploaded = UploadEntry
 export type Added = Parameters<UploadOptions['onAdded']>[0]
@@ -209,9 +210,12 @@ export function pinPath(
     const pinning = context.deps.pinning()
     const linksOf = peer.reading.linksFor({ isByKey: true })
 
-    if (!(await pinIfStored(pinning, cid, labels, { ...options, linksOf }))) {
+    // This label lets `pin/rm` of the name find the pin.
+    const request = ipnsRefIn(path) ? { ...labels, defaultLabel: labels.defaultLabel || defaultLabelOf(path) } : labels
+
+    if (!(await pinIfStored(pinning, cid, request, { ...options, linksOf }))) {
       await content.fetchDag(cid, options)
-      await pinContent(pinning, cid, labels, options)
+      await pinContent(pinning, cid, request, options)
     }
 
     await keepWayTo(pinning, target, { ...ref, ...options, isOpen: peer.settings.network === 'open' })
@@ -219,13 +223,22 @@ export function pinPath(
   })
 }
 
-/** The pin at a path; undefined if there is none. */
+/** The pin at a path; undefined if there is none. A caller that `ends` it is not misled by the author of an IPNS name. */
 export async function pinAt(
   context: RpcContext,
   path: string,
+  { ends = false } = {},
 ): Promise<{ cid: CID; label: string; hasBothVersions: boolean } | undefined> {
-  const cid = await cidAt(asAnonymous(context), path)
+  const resolve = (text: string) =>
+    runAt(asAnonymous(context), text, 'ls', async (content, ref, options) => ({
+      cid: await cidOf(content, ref, options),
+      ipnsNames: ref.ipnsNames,
+    }))
+
   try {
+    const cid = ends
+      ? await pinMeantBy(context.deps.pinning(), path, { resolve, signal: context.signal })
+      : (await resolve(path)).cid
     const { label = '', alsoAs } = await pinsetOf(context.deps.pinning()).status(cid, context)
     return { cid, label, hasBothVersions: alsoAs !== undefined }
   } catch (error) {

@@ -14,11 +14,10 @@ import { counted } from '../../core/units.ts'
 import { requireValidPinRequest } from '../ground/pins/pin-request.ts'
 import { holdersPossible } from '../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
-import { rootOf } from '../ground/reading/content.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireMember } from '../node/membership.ts'
-import type { PinsetDeps } from './trash.ts'
+import { type PinsetDeps, pinNamed } from './trash.ts'
 
 /** Enough writes to share their flushes, and few enough to leave room for other requests. */
 const writesAtOnce = 8
@@ -88,9 +87,7 @@ async function pinsNamed(
 ): Promise<Chosen[]> {
   const chosen = new Map<string, Chosen>()
   for (const ref of refs) {
-    const finding = deps.reading.run(ref, 'pin set', options, async (content, resolved, signal) =>
-      pinsetOf(deps.pinning()).status(await rootOf(content, resolved, signal), { signal }),
-    )
+    const finding = pinNamed(deps, ref, 'pin set', options).then((cid) => pinsetOf(deps.pinning()).status(cid, options))
     const pin = await finding.catch((error: unknown) => {
       const [firstSegment] = ref.split('/')
       const isInFolder = codeOf(error) === 'NOT_PINNED' && deps.online()?.folders?.plain.get(firstSegment!)

@@ -6,9 +6,11 @@ import * as commands from '../../advice/commands.ts'
 import type { OptionsOf } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo, pinOperations } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { parseCid } from '../../core/cid.ts'
 import { acceptPartial, Inconclusive, untilGap } from '../../core/inconclusive.ts'
+import { knownOutdated } from '../../core/release.ts'
 import { timeOf } from '../../core/units.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
 import type { Ended as RemovedFolder } from '../../folders/registry/records.ts'
@@ -18,7 +20,7 @@ import type { Operations } from '../ground/in-flight.ts'
 import { requireUnnamed } from '../ground/names/names.ts'
 import { declaredSize } from '../ground/pins/declared-size.ts'
 import { unpinnedInfo } from '../ground/pins/pin-info.ts'
-import { pinLabeledWithName, requireMadeByRef } from '../ground/pins/pin-of-ref.ts'
+import { pinMeantBy } from '../ground/pins/pin-of-ref.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
 import { rootOf } from '../ground/reading/content.ts'
@@ -78,24 +80,35 @@ async function isPinned({ pinning }: TrashDeps, cid: CID, signal: AbortSignal): 
   }
 }
 
-async function unpin(
-  { reading, pinning, online }: TrashDeps,
+/** The CID of the pin that a command which ends or changes one means. `reason` is the name of that command. */
+export function pinNamed(
+  { reading, pinning }: PinsetDeps,
   ref: string,
-  { now, force, ...options }: Options<'pinRemove'>,
-): Promise<PinInfo> {
-  const labeled = await pinLabeledWithName(pinning(), ref, options)
+  reason: string,
+  options: Abortable & KeyOptions,
+): Promise<CID> {
+  const resolve = (text: string) =>
+    reading.run(text, reason, options, async (content, resolved, signal) => ({
+      cid: await rootOf(content, resolved, signal),
+      ipnsNames: resolved.ipnsNames,
+    }))
 
-  return await reading.run(labeled?.toString() ?? ref, 'pin rm', options, async (content, resolved, signal) => {
-    const cid = await rootOf(content, resolved, signal)
-    await requireMadeByRef(pinning(), { ref, cid, ipnsNames: resolved.ipnsNames }, { signal })
+  return pinMeantBy(pinning(), ref, { resolve, signal: options.signal })
+}
 
-    const components = online()?.components
-    if (!force && components) await requireUnnamed(components, cid, { signal })
+async function unpin(deps: TrashDeps, ref: string, { now, force, ...options }: Options<'pinRemove'>): Promise<PinInfo> {
+  const { signal } = options
+  const cid = await pinNamed(deps, ref, 'pin rm', options)
 
-    // An unpin by an access key counts as automatic, so that it does not end the holders' retention period.
-    const isAutomatic = options.isByKey === true
-    return await pinsetOf(pinning()).unpin(cid, { now, isAutomatic, signal })
-  })
+  const components = deps.online()?.components
+  if (!force && components) await requireUnnamed(components, cid, { signal })
+
+  // An unpin by an access key counts as automatic, so that it does not end the holders' retention period.
+  const isAutomatic = options.isByKey === true
+  const unpinned = await pinsetOf(deps.pinning()).unpin(cid, { now, isAutomatic, signal })
+
+  const isPostponed = components !== undefined && knownOutdated(components.circles.readable.membership).length > 0
+  return isPostponed ? { ...unpinned, postponed: true } : unpinned
 }
 
 /** If too few members answer, this yields what was found and then throws, unless `partial` is set. */

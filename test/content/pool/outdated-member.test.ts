@@ -151,3 +151,37 @@ test('versions outlive their period, and purged content stays on its holders, un
   await world.pass(dayMs, 5)
   assert.deepEqual([world.holders(file.cid), world.holders(secret.cid)], [0, 0])
 })
+
+test('a removal says that no space is freed yet', async (context) => {
+  using world = await household(context, [{}, {}])
+  const [anna] = world
+  const remove = async (dag) => {
+    await world.call(anna.program.pin(dag, { copies: 2 }))
+    return (await world.call(anna.program.peer.pinRemove(`${dag.root}`, { now: true }))).postponed
+  }
+
+  assert.equal(await remove(contentOf(10_000, 20_000)), undefined)
+  await world.runs('0.6.0')
+  assert.equal(await remove(contentOf(30_000, 60_000)), true)
+})
+
+test("a history's budget drops no version until the upgrade", async (context) => {
+  using world = await household(context, [{ role: 'bare' }, {}], { copies: 2 })
+  const [anna] = world
+  const { folders } = anna.program.peer
+  const versionCount = async () => (await world.call(Array.fromAsync(folders.versions(poolFolder.name, 'mail')))).length
+  for (let at = 0; at < 8; at++) {
+    await world.call(anna.program.put('mail', fileOf(`save ${at}`, 250_000).bytes))
+    await world.pass(hourMs, 1)
+  }
+  const before = await versionCount()
+
+  await world.runs('0.6.0')
+  await world.call(folders.set(poolFolder.name, { historyMax: 1_000_000, yes: true }))
+  await world.pass(hourMs, 3)
+  assert.equal(await versionCount(), before)
+
+  await world.runs('0.7.0')
+  await world.pass(hourMs, 3)
+  assert.ok((await versionCount()) < before)
+})

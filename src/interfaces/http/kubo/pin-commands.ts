@@ -34,7 +34,7 @@ async function removePins(call: Call): Promise<object> {
   call.options.onlyFlag('recursive', true, insteadOfDirectPins)
 
   const pins = []
-  for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
+  for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly', { ends: true }))
 
   // One pin can stand for both the CIDv0 and the CIDv1 of its content. Remove each CID only once, or the second
   // removal would take the other version too.
@@ -46,7 +46,7 @@ async function removePins(call: Call): Promise<object> {
 
 async function updatePin(call: Call): Promise<object> {
   const unpins = call.options.flag('unpin') ?? true
-  const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
+  const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already", { ends: unpins })
   const to = await pinPath(call, call.args[1]!, { defaultLabel: from.label })
 
   if (unpins && (await areTwoPins(call, from.cid, to))) await unpinReplaced(call, from.cid, to)
@@ -113,8 +113,9 @@ async function needPin(
   call: Call,
   path: string,
   message: string,
+  options: { ends?: boolean } = {},
 ): Promise<NonNullable<Awaited<ReturnType<typeof pinAt>>>> {
-  const pin = await pinAt(call, path)
+  const pin = await pinAt(call, path, options)
   if (!pin) throw new NodeError('NOT_PINNED', message)
   return pin
 }

@@ -1,5 +1,5 @@
-// Finds the pin that a REF means to a command that ends it. The author of an IPNS name can point it at any CID, and so
-// at any of the user's pins. Such a name therefore means only the pin whose label shows that the name has made it.
+// Finds the pin that a REF means to a command that ends or changes it. The author of an IPNS name can point it at any
+// CID, and so at any of the user's pins. Such a name therefore means only the pin whose label shows that it has made it.
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -16,15 +16,29 @@ export async function isOwnIpnsName({ components }: PinningDeps, name: PeerId, o
   return name === components?.members.self || (await components?.ipns.ownRecordOf(name, options)) !== undefined
 }
 
+interface Target {
+  cid: CID
+  ipnsNames: MatchedRef['ipnsNames']
+}
+
+/** `resolve` finds where a REF leads. Throws REQUEST_INVALID and NOT_PINNED. */
+export async function pinMeantBy(
+  pinning: PinningDeps,
+  ref: string,
+  { resolve, signal }: Abortable & { resolve(ref: string): Promise<Target> },
+): Promise<CID> {
+  const labeled = await pinLabeledWithName(pinning, ref, { signal })
+  const target = await resolve(labeled?.toString() ?? ref)
+
+  await requireMadeByRef(pinning, { ...target, ref }, { signal })
+  return target.cid
+}
+
 /**
  * The pin that is labeled with this IPNS name of somebody else, wherever the name points now. Undefined if there is
  * none, and for any other REF. Throws REQUEST_INVALID if there are several.
  */
-export async function pinLabeledWithName(
-  pinning: PinningDeps,
-  ref: string,
-  options: Abortable,
-): Promise<CID | undefined> {
+async function pinLabeledWithName(pinning: PinningDeps, ref: string, options: Abortable): Promise<CID | undefined> {
   const wanted = ipnsRefIn(ref)
   if (!wanted || !pinning.components || (await isOwnIpnsName(pinning, wanted.peer, options))) return undefined
 
@@ -42,9 +56,9 @@ export async function pinLabeledWithName(
  * For a REF that has led to `cid`, and is no pin's label. It must not have passed somebody else's IPNS name.
  * Throws REQUEST_INVALID and NOT_PINNED.
  */
-export async function requireMadeByRef(
+async function requireMadeByRef(
   pinning: PinningDeps,
-  { ref, cid, ipnsNames = [] }: { ref: string; cid: CID; ipnsNames: MatchedRef['ipnsNames'] },
+  { ref, cid, ipnsNames = [] }: Target & { ref: string },
   options: Abortable,
 ): Promise<void> {
   const areOwn = await Promise.all(ipnsNames.map(({ name }) => isOwnIpnsName(pinning, name, options)))
@@ -53,7 +67,7 @@ export async function requireMadeByRef(
   await pinsetOf(pinning).status(cid, options)
   throw new NodeError(
     'REQUEST_INVALID',
-    advise`'${ref}' points where its author chooses, now to a pin that you may have made in another way; '${commands.pinLs()}' shows the pins, and '${commands.pinRm(`${cid}`)}' removes that one`,
+    advise`'${ref}' points where its author chooses, now to a pin that you may have made in another way; '${commands.pinLs()}' shows the pins, and that one has the CID ${cid}`,
   )
 }
 

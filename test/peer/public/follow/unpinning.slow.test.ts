@@ -1,6 +1,9 @@
 // `pin rm` of somebody else's IPNS name between real peers. The author cannot choose which of the user's pins ends.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLog } from '../../../../src/base/log.ts'
+import { openKuboApi } from '../../../../src/interfaces/http/kubo/open-listener.ts'
+import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { addText } from '../../../network/open/homes.ts'
 import { followsOf, isStored, pinsOf, withAuthor } from './author.ts'
 
@@ -59,4 +62,21 @@ test('a name that is not followed removes the pin that it has made, or none', as
 
   const ownName = (await peer.names.publish(own)).name
   assert.equal((await peer.pinRemove(ownName, { force: true })).cid, own)
+})
+
+test("Kubo's pin/rm and pin/update of a name end only the pin that it has made", async (t) => {
+  const { author, name, point, publish, openPeer } = await withAuthor(t)
+  const peer = await openPeer()
+  await using api = await openKuboApi(partsOf(peer).local, { address: '127.0.0.1:0', log: silentLog })
+  const call = (path) => fetch(`${api.address}/api/v0/${path}`, { method: 'POST' }).then((reply) => reply.json())
+  const [own, other] = [await addText(peer, 'mine'), await addText(peer, 'other')]
+
+  const first = await publish({ notes: 'one' })
+  await call(`pin/add?arg=${name}`)
+  await point(await addText(author, 'mine'))
+  assert.deepEqual((await call(`pin/rm?arg=${name}`)).Pins, [first])
+
+  assert.match((await call(`pin/rm?arg=${name}`)).Message, /where its author chooses/)
+  assert.match((await call(`pin/update?arg=${name}&arg=${other}`)).Message, /where its author chooses/)
+  assert.deepEqual(await pinsOf(peer), [own, other].sort())
 })
