@@ -64,6 +64,22 @@ export interface BlockReader {
   use?(cid: CID, work: (block: Block) => Promise<void>, options?: Using): Promise<void>
   /** Fetches many DAGs together, and fails if any is unavailable. Absent on readers that do not fetch. */
   fetchAll?(roots: readonly CID[], options?: DagOptions): Promise<void>
+  /** Limits what the walks over this reader request in advance. */
+  readAhead?: ReadAheadBudget | undefined
+}
+
+/** A number of blocks that many walks share for reading ahead. */
+export interface ReadAheadBudget {
+  /** `drop` is called when others need the walk's blocks. It must discard them, and give them back. */
+  join(drop: () => void): ReadAheadShare
+}
+
+export interface ReadAheadShare {
+  /** The walk's consumer has asked for more. */
+  noteStep(): void
+  /** False if no further block may be read ahead now. */
+  take(): boolean
+  giveBack(blocks: number): void
 }
 
 /** A block whose bytes stay in a user's own file. */

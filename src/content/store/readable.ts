@@ -13,7 +13,7 @@ import { referenceChanged } from './errors.ts'
 import type { StoreReferences } from './references.ts'
 
 interface ReadableDeps {
-  store: Required<Omit<BlockStore, 'use' | 'fetchAll' | 'canDerive' | 'takeFresh'>> & { cache: Cache }
+  store: Required<Omit<BlockStore, 'use' | 'fetchAll' | 'canDerive' | 'takeFresh' | 'readAhead'>> & { cache: Cache }
   catalog: Catalog
   references: StoreReferences
   memory: BlockMemory

@@ -7,7 +7,7 @@ import { type Abortable, linkedController } from '../../../base/abort.ts'
 import { abandoned, handledElsewhere } from '../../../base/failures.ts'
 import type { Block } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
-import type { BlockReader, Passing } from '../../../core/ports.ts'
+import type { BlockReader, Passing, ReadAheadShare } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 
 export interface Expanded<Item, Given> {
@@ -28,8 +28,10 @@ const itemsInTurn = 1_000
 
 interface Waiting<Item> {
   item: Item
-  /** True once `cidOf` has been called, and the block has been requested if the item needs one. */
+  /** True once `cidOf` has been called. */
   asked: boolean
+  cid: CID | undefined
+  /** Set once the block has been requested. */
   block: Promise<Block> | undefined
 }
 
@@ -44,7 +46,7 @@ export async function* walk<Item, Given>(
   { signal, isPassing }: Abortable & Passing = {},
 ): AsyncGenerator<Given, void> {
   const { controller, detach } = linkedController(signal)
-  const readOptions = { signal: controller.signal, isPassing }
+  const reads = new Reads(reader, rules, { signal: controller.signal, isPassing })
   const stack = items.toReversed().map(toWaiting)
 
   let itemsDone = 0
@@ -57,8 +59,7 @@ export async function* walk<Item, Given>(
       }
 
       controller.signal.throwIfAborted()
-      readAhead(stack, reader, rules, readOptions)
-      const { item, block: reading } = stack.pop()!
+      const { item, block: reading } = reads.next(stack)
       const block = reading && (await reading)
 
       let below: Item[] | undefined
@@ -78,26 +79,65 @@ export async function* walk<Item, Given>(
     detach()
     // Abort only if items remain: creating the error's stack trace would cost a fifth of a small read.
     if (stack.length > 0) controller.abort(new DOMException('the walk ended', 'AbortError'))
-    releaseReadAhead(stack)
+    reads.drop()
   }
 }
 
-/** Requests the blocks of the items that come next, which are at the top of the stack. */
-function readAhead<Item, Given>(
-  stack: readonly Waiting<Item>[],
-  reader: BlockReader,
-  rules: WalkRules<Item, Given>,
-  options: Abortable & Passing,
-): void {
-  const lowestIndex = Math.max(0, stack.length - limits.readAheadBlocks)
-  for (let index = stack.length - 1; index >= lowestIndex; index--) {
-    const next = stack[index]!
-    if (next.asked) continue
-    next.asked = true
+/** Requests the blocks of a walk: that of the next item, and in advance those of the items after it. */
+class Reads<Item> {
+  readonly #reader: BlockReader
+  readonly #rules: Pick<WalkRules<Item, unknown>, 'cidOf'>
+  readonly #options: Abortable & Passing
+  readonly #share: ReadAheadShare | undefined
+  /** The items on the stack whose blocks have been requested. */
+  readonly #ahead = new Set<Waiting<Item>>()
 
-    const cid = rules.cidOf(next.item)
-    next.block = cid && reader.get(cid, options)
-    next.block?.catch(handledElsewhere)
+  constructor(reader: BlockReader, rules: Pick<WalkRules<Item, unknown>, 'cidOf'>, options: Abortable & Passing) {
+    this.#reader = reader
+    this.#rules = rules
+    this.#options = options
+    this.#share = reader.readAhead?.join(() => this.drop())
+  }
+
+  /** Takes the top item from the stack. */
+  next(stack: Waiting<Item>[]): Waiting<Item> {
+    const next = stack.pop()!
+    this.#share?.noteStep()
+    if (this.#ahead.delete(next)) this.#share?.giveBack(1)
+    if (this.#needsRequest(next)) this.#request(next)
+
+    const lowestIndex = Math.max(0, stack.length - limits.readAheadBlocks + 1)
+    for (let index = stack.length - 1; index >= lowestIndex; index--) {
+      const later = stack[index]!
+      if (!this.#needsRequest(later)) continue
+      if (this.#share?.take() === false) break
+
+      this.#ahead.add(later)
+      this.#request(later)
+    }
+    return next
+  }
+
+  /** Releases the blocks that were read ahead, some of which may still arrive. They can be requested again. */
+  drop(): void {
+    for (const waiting of this.#ahead) {
+      void waiting.block?.then(({ memory }) => memory?.release(), abandoned)
+      waiting.block = undefined
+    }
+
+    this.#share?.giveBack(this.#ahead.size)
+    this.#ahead.clear()
+  }
+
+  #needsRequest(waiting: Waiting<Item>): boolean {
+    if (!waiting.asked) waiting.cid = this.#rules.cidOf(waiting.item)
+    waiting.asked = true
+    return waiting.cid !== undefined && waiting.block === undefined
+  }
+
+  #request(waiting: Waiting<Item>): void {
+    waiting.block = this.#reader.get(waiting.cid!, this.#options)
+    waiting.block.catch(handledElsewhere)
   }
 }
 
@@ -109,11 +149,6 @@ function pushChildren<Item>(stack: Waiting<Item>[], children: readonly Item[]): 
   for (let index = children.length - 1; index >= 0; index--) stack.push(toWaiting(children[index]!))
 }
 
-/** Releases the buffers of the blocks that were read ahead, some of which may still arrive. */
-function releaseReadAhead<Item>(stack: readonly Waiting<Item>[]): void {
-  for (const { block } of stack) void block?.then(({ memory }) => memory?.release(), abandoned)
-}
-
 function toWaiting<Item>(item: Item): Waiting<Item> {
-  return { item, asked: false, block: undefined }
+  return { item, asked: false, cid: undefined, block: undefined }
 }
