@@ -26,8 +26,9 @@ import {
   type Representation,
   type RequestContext,
   ranged,
+  redirectReply,
 } from './reply.ts'
-import { mediaTypes } from './request.ts'
+import { mediaTypes, urlPathOf } from './request.ts'
 import { siteReply } from './site.ts'
 
 /** Throws Refused, and passes on errors from resolving the path and reading blocks. */
@@ -47,7 +48,7 @@ export async function replyTo(originalContext: RequestContext, ref: Ref): Promis
   } catch (error) {
     if (!mayApplyRedirects(context, error)) throw error
 
-    const redirectsReply = await siteReply(context, ref, fileAt)
+    const redirectsReply = await siteReply(context, ref, substituteAt)
     if (redirectsReply) return redirectsReply
     throw error
   }
@@ -132,6 +133,7 @@ function onlyCached({ headers }: RequestContext): boolean {
 
 function localOnlyReader({ content, isHere }: RequestContext): BlockReader {
   return {
+    readAhead: content.readAhead,
     get: (cid, options) => {
       if (isHere(cid)) return content.get(cid, options)
       return Promise.reject(
@@ -167,10 +169,14 @@ function rawReply(context: RequestContext, target: Resolved): Reply {
   return blockReply(context, target, representation)
 }
 
-/** Serves the file that a `_redirects` rule substitutes for a missing path. */
-async function fileAt(context: RequestContext, ref: Ref): Promise<Reply> {
-  const target = await resolvePath(context.content, ref, { signal: context.signal })
-  return await fileReply(context, target, target, ref.path.at(-1) ?? '')
+/** Serves what a `_redirects` rule substitutes for a missing path. An error page must not become a redirect. */
+async function substituteAt(context: RequestContext, ref: Ref, { isError }: { isError: boolean }): Promise<Reply> {
+  const target = await context.ways.resolve(context, ref)
+  const index = isError && target.type === 'directory' ? await indexOf(context, target) : undefined
+  if (index) return await fileReply(context, target, index, 'index.html')
+
+  const name = ref.path.at(-1)
+  return isError ? await fileReply(context, target, target, name ?? '') : await replyWith(context, target, [], name)
 }
 
 /** `target` is what the path leads to: `file` itself, or the directory that has `file` as its index.html. */
@@ -260,7 +266,8 @@ async function typeOf(
     const content = isFromStart ? firstBlocks : localOnlyReader({ ...context, content: firstBlocks })
     for await (const bytes of readFile(content, cid, range)) beginning.push(bytes)
   } catch (error) {
-    if (!(error instanceof Refused) || isFromStart) throw error
+    const isNotHere = error instanceof Refused && error.status === 412
+    if (!isNotHere || isFromStart) throw error
     return 'application/octet-stream'
   }
 
@@ -271,9 +278,7 @@ async function folderReply(context: RequestContext, target: Resolved): Promise<R
   const { asked } = context
   if (!asked.path.endsWith('/')) {
     const search = asked.query.size > 0 ? `?${asked.query}` : ''
-    const path = asked.path.slice(asked.origin?.path.length ?? 0)
-    // Collapse leading slashes, because a browser would read `//x` in the redirect as the host `x`.
-    return { status: 301, headers: { location: `${path.replace(/^\/+/, '/')}/${search}` } }
+    return redirectReply(context, 301, `${urlPathOf(asked)}/${search}`)
   }
 
   const index = await indexOf(context, target)

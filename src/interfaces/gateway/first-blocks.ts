@@ -6,12 +6,15 @@ import type { Block } from '../../core/block.ts'
 import type { BlockReader } from '../../core/ports.ts'
 
 export class FirstBlocksCache implements BlockReader {
+  /** The reader for sending the file. It serves each cached block once, evicts it, and caches nothing new. */
+  readonly rest: BlockReader
   readonly #content: BlockReader
   readonly #blocks: Map<string, Block>
 
   constructor(content: BlockReader, root: Block) {
     this.#content = content
     this.#blocks = new Map([[String(root.cid), root]])
+    this.rest = { get: (cid, options) => this.#take(cid) ?? content.get(cid, options), readAhead: content.readAhead }
   }
 
   /** Reads a block and caches it. */
@@ -22,14 +25,10 @@ export class FirstBlocksCache implements BlockReader {
     return block
   }
 
-  /** The reader for sending the file. It serves each cached block once, evicts it, and caches nothing new. */
-  readonly rest: BlockReader = {
-    get: (cid, options) => {
-      const name = String(cid)
-      const block = this.#blocks.get(name)
-      if (!block) return this.#content.get(cid, options)
-      this.#blocks.delete(name)
-      return Promise.resolve(block)
-    },
+  #take(cid: CID): Promise<Block> | undefined {
+    const name = String(cid)
+    const block = this.#blocks.get(name)
+    this.#blocks.delete(name)
+    return block && Promise.resolve(block)
   }
 }

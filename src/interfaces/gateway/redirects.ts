@@ -33,13 +33,11 @@ function ruleOf(line: string, lineNumber: number): Rule {
   if (!from.startsWith('/') || /\*./.test(from)) throw wrong(`'${from}' is not a path, or has a '*' before its end`)
 
   const status = /^\d{3}$/.test(code) ? Number(code) : 0
-  const isRedirect = redirectStatuses.includes(status)
-  if (!isRedirect && !pageStatuses.includes(status)) throw wrong(`'${code}' is not a supported status code`)
+  if (![...redirectStatuses, ...pageStatuses].includes(status)) throw wrong(`'${code}' is not a supported status code`)
 
-  // A path starts with exactly one slash. With two it would name another host.
-  const isPath = /^\/(?!\/)/.test(to)
-  const isTarget = isPath || (isRedirect && /^https?:\/\//.test(to))
-  if (!isTarget || decodedOnce(to) === undefined) throw wrong(`'${to}' is not a valid target for this rule`)
+  // A URL with the status of a page asks for a proxy. Other hosts offer that, so it fails only the paths that it matches.
+  const isTarget = /^(\/|(https?|ipfs|ipns):)/i.test(to)
+  if (!isTarget || decodedOnce(pathOf(to)) === undefined) throw wrong(`'${to}' is neither a path nor a URL`)
 
   // Percent-encode what is not printable ASCII, so that the target fits in a header.
   return { from: namesOf(from), to: to.replace(/[^\x21-\x7e]+/g, encodeURIComponent), status }
@@ -56,10 +54,18 @@ export interface Redirected {
   isMoved: boolean
 }
 
-/** Applies the first rule that matches the undecoded path. Throws Refused if the resulting target is too long. */
+/**
+ * Applies the first rule that matches the undecoded path. As in Kubo, a final slash makes no difference, and `/a/*` does
+ * not match `/a`, unless no other rule does. Throws Refused if the resulting target is too long.
+ */
 export function redirected(rules: Rule[], path: string): Redirected | undefined {
   const names = namesOf(path)
+  const splatRules = rules.filter(({ from }) => from.at(-1) === '*')
 
+  return applyFirst(rules, names) ?? applyFirst(splatRules, [...names, ''])
+}
+
+function applyFirst(rules: Rule[], names: string[]): Redirected | undefined {
   for (const { from, to, status } of rules) {
     const values = match(from, names)
     if (values) return { status, to: filledIn(to, values), isMoved: redirectStatuses.includes(status) }
@@ -68,34 +74,51 @@ export function redirected(rules: Rule[], path: string): Redirected | undefined 
   return undefined
 }
 
+/** Passes the visitor's query on to a redirect's target. It replaces the target's parameters of the same names. */
+export function withQuery(target: string, query: URLSearchParams): string {
+  if (query.size === 0) return target
+
+  const [, path, search, fragment] = /^([^?#]*)([^#]*)(.*)$/s.exec(target)!
+  const kept = [...new URLSearchParams(search)].filter(([name]) => !query.has(name))
+  return `${path}?${new URLSearchParams([...kept, ...query])}${fragment}`
+}
+
 function filledIn(target: string, values: Map<string, string>): string {
+  // The longest first, so that `:id` does not replace the beginning of `:idea`.
+  const names = [...values.keys()].sort((a, b) => b.length - a.length)
+  const placeholders = new RegExp(`:(${names.map((name) => RegExp.escape(name)).join('|')})`, 'g')
+
   // Substituting a long path for many placeholders could exhaust memory.
   let room = gatewayLimits.headerBytesMax
-  const filled = target.replace(/:([a-z]\w*)/gi, (placeholder, name: string) => {
-    const value = values.get(name) ?? placeholder
+  const filled = target.replace(placeholders, (_, name: string) => {
+    const value = values.get(name)!
     room -= value.length
     if (room < 0) throw badRedirects('the target of a rule is too long')
     return value
   })
 
   // Collapse leading slashes, or a crafted path could turn the target into `//other.host`.
-  return target.startsWith('/') ? filled.replace(/^[/\\]+/, '/') : filled
+  return /^\/(?!\/)/.test(target) ? filled.replace(/^[/\\]+/, '/') : filled
+}
+
+function pathOf(target: string): string {
+  return target.split(/[?#]/, 1)[0]!
 }
 
 function namesOf(path: string): string[] {
-  return path.split('/').slice(1)
+  return path.replace(/\/$/, '').split('/').slice(1)
 }
 
 /** The values of the pattern's placeholders, by name. Undefined if the path does not match. */
 function match(from: string[], names: string[]): Map<string, string> | undefined {
-  const found = new Map<string, string>()
+  const found = new Map([['splat', '']])
 
   for (const [index, expected] of from.entries()) {
-    if (expected === '*') return found.set('splat', names.slice(index).join('/'))
-
     const name = names[index]
     if (name === undefined) return undefined
-    if (expected.startsWith(':')) found.set(expected.slice(1), name)
+    if (expected === '*') return found.set('splat', names.slice(index).join('/'))
+
+    if (/^:./.test(expected)) found.set(expected.slice(1), name)
     else if (decodedOnce(expected) !== decodedOnce(name)) return undefined
   }
 

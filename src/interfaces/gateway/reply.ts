@@ -99,6 +99,12 @@ export function conditionalReply(
   return buildReply(headers)
 }
 
+/** Browsers would otherwise keep a permanent redirect for ever, though the next version of a site may not have it. */
+export function redirectReply({ isPublic, freshSeconds }: RequestContext, status: number, location: string): Reply {
+  const caching = freshSeconds !== undefined && { 'cache-control': cacheControl(isPublic, freshSeconds) }
+  return { status, headers: { location, ...caching } }
+}
+
 /** Adds `Cache-Control: no-store`, for content of a private folder, which must stay out of caches on disk. */
 export function unstored(reply: Reply): Reply {
   return { ...reply, headers: { ...reply.headers, 'cache-control': 'no-store' } }

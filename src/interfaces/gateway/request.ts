@@ -70,6 +70,12 @@ export function parseContentRequest(url: string, accept = '', origin?: Origin): 
   return { kind: kind as Kind, names, path, query, filename: filenameIn(query), origin, forPeople, ...format }
 }
 
+/** The path that the client has requested, for a URL in a header. */
+export function urlPathOf({ path, origin }: Pick<ContentRequest, 'path' | 'origin'>): string {
+  // Collapse leading slashes, because a browser would read `//x` and `/\x` as the host `x`.
+  return path.slice(origin?.path.length ?? 0).replace(/^[/\\]+/, '/')
+}
+
 function decodedName(name: string): string {
   const decoded = decodedOnce(name)
   if (decoded === undefined)

@@ -7,14 +7,14 @@ import { readFile } from '../../content/files/read/read.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { Ref } from '../../core/ref.ts'
 import { gatewayLimits } from './limits.ts'
-import { badRedirects, redirected, rulesIn } from './redirects.ts'
-import type { Reply, RequestContext } from './reply.ts'
+import { badRedirects, redirected, rulesIn, withQuery } from './redirects.ts'
+import { Refused, type Reply, type RequestContext, redirectReply } from './reply.ts'
 
 /** Undefined if there is no `_redirects` file or no rule matches. Throws Refused, and read errors. */
 export async function siteReply(
   context: RequestContext,
   { root, path }: Ref,
-  fileAt: (context: RequestContext, ref: Ref) => Promise<Reply>,
+  substituteAt: (context: RequestContext, ref: Ref, options: { isError: boolean }) => Promise<Reply>,
 ): Promise<Reply | undefined> {
   const { asked, headers } = context
   // The site's root may itself be a path below a CID. To get it, drop the names that the request has added.
@@ -26,15 +26,19 @@ export async function siteReply(
   const requestedPath = asked.path.slice(asked.origin!.path.length)
   const rule = redirected(rulesIn(text), requestedPath)
   if (!rule) return undefined
-  if (rule.isMoved) return { status: rule.status, headers: { location: rule.to } }
+  if (rule.isMoved) return redirectReply(context, rule.status, withQuery(rule.to, asked.query))
+  if (!rule.to.startsWith('/'))
+    throw new Refused(500, 'the rule in _redirects for this path names another host, but a gateway is not a proxy')
 
-  const names = rule.to.split('/').map(percentDecoded)
-  const file = { ...site, path: [...site.path, ...names.filter((name) => name !== '')] }
-  if (rule.status === 200) return await fileAt(context, file)
+  // Parsing resolves `.` and `..` within the site, and drops a query.
+  const { pathname } = new URL(`http://site${rule.to}`)
+  const names = pathname.split('/').map(percentDecoded)
+  const substitute = { ...site, path: [...site.path, ...names.filter((name) => name !== '')] }
+  if (rule.status === 200) return await substituteAt(context, substitute, { isError: false })
 
-  // The requested range does not apply to the error page.
-  const { range: _, ...headersWithoutRange } = headers
-  const reply = await fileAt({ ...context, headers: headersWithoutRange }, file)
+  // Neither a range nor a condition applies to an error page.
+  const { range: _range, 'if-none-match': _etags, ...otherHeaders } = headers
+  const reply = await substituteAt({ ...context, headers: otherHeaders }, substitute, { isError: true })
   return reply.status === 200 ? { ...reply, status: rule.status } : reply
 }
 

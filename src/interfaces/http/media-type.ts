@@ -9,13 +9,16 @@ const plainTextType = 'text/plain; charset=utf-8'
  * (`.ts` is video or TypeScript), would turn readable text into a download, or would let more files run scripts.
  */
 const trustedExtensions = new Set(
-  `aac apng avif bmp css csv epub gif gz heic htm html jpeg jpg js json log m4a map mjs mkv mov mp3 mp4 oga ogg ogv opus otf
+  `aac apng avif bmp css csv epub gif gz heic jpeg jpg js json log m4a map mjs mkv mov mp3 mp4 oga ogg ogv opus otf
    pdf png svg tar tif tiff ttf txt wasm wav webm webp woff woff2 xhtml xml zip`.split(/\s+/),
 )
 
 /** Types by extension that take precedence over those of the `mime` package. */
 const overrides = new Map([
   ['flac', 'audio/flac'],
+  // Without a charset, which would override the one that the page declares.
+  ['htm', 'text/html'],
+  ['html', 'text/html'],
   ['ico', 'image/x-icon'],
   ['m4v', 'video/mp4'],
   ['md', plainTextType],
@@ -39,7 +42,7 @@ const signatures: [RegExp, string][] = [
   [/^%PDF-/, 'application/pdf'],
   [/^PK\x03\x04/, 'application/zip'],
   [/^\x1f\x8b/, 'application/gzip'],
-  [/^\s*(<!doctype html|<html)/i, 'text/html; charset=utf-8'],
+  [/^\s*(<!doctype html|<html)/i, 'text/html'],
   [/^\s*(<\?xml[^>]*>\s*)?<svg/i, 'image/svg+xml'],
 ]
 
