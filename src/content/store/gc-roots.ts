@@ -7,6 +7,7 @@
 // and can delay or refuse it. Releases of content are recorded in the copy log.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
+import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { CopyLog } from '../../core/copy-log.ts'
 import { limits } from '../../core/limits.ts'
@@ -49,6 +50,8 @@ export class GcRoots extends NamedRoots {
   readonly log: CopyLog
   readonly expiries: PinExpiries
   readonly paths: PinPaths
+  /** Emits the CID of each pin, and the name of each other root, that `change` has set or released. */
+  readonly edited: Listeners<CID | string>
   readonly #catalog: Catalog
   readonly #clock: Clock
   /** Pins removed since the store was opened. */
@@ -66,6 +69,7 @@ export class GcRoots extends NamedRoots {
     super()
     this.#catalog = deps.catalog
     this.#clock = deps.clock
+    this.edited = new Listeners(deps.log, 'changes of roots')
     this.#labels = new PinLabels(new CatalogTable(deps.catalog, 'pin-labels'))
     this.expiries = new PinExpiries(new CatalogTable(deps.catalog, 'pin-expiries'))
     this.paths = new PinPaths(new CatalogTable(deps.catalog, 'pin-paths'), (cid) => this.get(cid) !== undefined)
@@ -181,6 +185,7 @@ export class GcRoots extends NamedRoots {
     }
 
     this.#countChange(releasedRoots)
+    for (const { name } of edits) this.edited.emit(name)
     if (edits.some(({ expiry }) => expiry)) this.expiries.onAdded()
   }
 

@@ -128,6 +128,15 @@ export class Ipns {
     throw new RoutingError('IPNS_NOT_FOUND', why, { retryable: true })
   }
 
+  /** The valid records of this peer's own name or of a kept one, the newest first. It asks nobody. */
+  async storedRecordsOf(name: PeerId): Promise<IpnsRecord[]> {
+    if (name === this.#deps.signer.self) return this.#own ? [await this.#recentRecordOf(this.#own)] : []
+
+    const kept = this.#kept?.pinnedRecordsOf(name) ?? []
+    const records = await Promise.all(kept.map((bytes) => this.#ifValid(bytes, name)))
+    return records.filter((record) => record !== undefined)
+  }
+
   /**
    * On an open peer, keeps the names that have led to `root` alive while it is pinned. This peer's own names are left
    * out, so that they end when their owner ends them.

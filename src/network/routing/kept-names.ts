@@ -14,6 +14,8 @@ import type { NameAnnouncer } from './name-announcer.ts'
 
 interface Row {
   record: Uint8Array
+  /** The record by which content was last pinned. 0.7.0 did not store it. */
+  pinnedBy?: Uint8Array
   /** The roots that were pinned by the name. */
   roots: CID[]
 }
@@ -44,15 +46,25 @@ export class KeptNames {
     return this.#rowOf(name)?.record
   }
 
+  /** The newest record and the one by which content was last pinned, while a pin keeps the name. */
+  pinnedRecordsOf(name: PeerId): Uint8Array[] {
+    const row = this.#rowOf(name)
+    if (!row?.roots.some(this.#deps.isPinned)) return []
+
+    return row.pinnedBy ? [row.record, row.pinnedBy] : [row.record]
+  }
+
   /** Keeps the name for as long as `root` is pinned. Durable when it resolves. */
   keep(name: PeerId, record: IpnsRecord, root: CID): Promise<void> {
     return this.#turns.run(async () => {
       const row = this.#rowOf(name)
       const isNewer = !row || (await this.#supersedes(record, row, name))
-      if (!isNewer && row.roots.some((kept) => kept.equals(root))) return
+      const isStored = row?.pinnedBy && sameBytes(row.pinnedBy, record.bytes)
+      if (isStored && row.roots.some((kept) => kept.equals(root))) return
 
       const others = row?.roots.filter((kept) => !kept.equals(root) && this.#deps.isPinned(kept)) ?? []
-      await this.#write(name, { record: isNewer ? record.bytes : row.record, roots: [...others, root] })
+      const newest = isNewer ? record.bytes : row.record
+      await this.#write(name, { record: newest, pinnedBy: record.bytes, roots: [...others, root] })
       if (isNewer) this.#makeDue(name)
     })
   }

@@ -90,6 +90,11 @@ export class PublicServer implements Worker, AsyncDisposable {
     if (store.hasLosses) this.#recheck(undefined)
   }
 
+  /** Undefined while there is no public host. */
+  get network(): PublicHost['network'] | undefined {
+    return this.#host?.network
+  }
+
   status(): string {
     return this.#host ? 'the public host is open' : 'the public host is closed'
   }

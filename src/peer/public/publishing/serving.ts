@@ -1,16 +1,16 @@
-// The life cycle of this member's server for published content, which follows the settings and the machine's role. A
-// peer that neither publishes nor serves runs no worker and registers no protocol.
-import * as commands from '../../../advice/commands.ts'
+// The life cycle of this member's server for published content, which follows the settings and the machine's role, and
+// of what an open peer shows at its public gateway. A peer that neither publishes nor serves runs no worker and
+// registers no protocol.
 import { logged } from '../../../base/failures.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { Turns } from '../../../base/turns.ts'
 import { may } from '../../../core/rights.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
-import type { Config } from '../../home/config.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
+import { PinnedContent } from './pinned-content.ts'
 import type { PublicPinDeps } from './pinning.ts'
 import { PublishedReading } from './published-reading.ts'
 import type { Question, Report } from './reports.ts'
@@ -43,26 +43,24 @@ export class Serving {
   /** A server must have closed before the next one takes its port. */
   readonly #turns = new Turns()
   #server: PublicServer | undefined
+  #pinned: PinnedContent | undefined
   #gatewayUrl: string | undefined
 
   constructor(deps: ServingDeps) {
     this.#deps = deps
     this.reports = new ServingReports(deps, (question) => this.#answer(question))
 
-    const ready = async (signal: AbortSignal): Promise<void> => {
-      // In a turn, because the server may be about to be replaced.
-      const server = await this.#turns.run(async () => this.#server)
-      await server?.ready(signal)
-    }
+    const shown = () => this.#pinned ?? this.#server
+    const settled = () => this.#turns.run(async () => shown())
     this.gateway = {
-      reading: new PublishedReading({ ...deps, ready, server: () => this.#server }),
+      reading: new PublishedReading({ ...deps, shown, settled }),
       listensAt: (url) => {
         this.#gatewayUrl = url
         return () => {
           this.#gatewayUrl = undefined
         }
       },
-      whyEmpty: () => whyNeverServing(deps.needOnline(), deps.lifecycle.config),
+      whyEmpty: () => whyNeverServing(deps.needOnline()),
     }
   }
 
@@ -93,14 +91,15 @@ export class Serving {
       const isMember = members.standing === 'member'
       const isWanted = config['public.listen'].length > 0 || config['public.gateway'] !== ''
       const isServing = isWanted && isMember && may(ledger, members.self, 'writeRecords')
+      const showsPins = isOpen(online) && config['public.gateway'] !== ''
       const addresses = [config['public.listen'], config['public.bootstrap'], config['public.announce']]
       // A text that changes exactly when the server must be replaced.
-      const wantedSettings = JSON.stringify([isMember, isServing && addresses])
+      const wantedSettings = JSON.stringify([isMember, isServing && addresses, showsPins])
 
       if (wantedSettings === appliedSettings) return
       appliedSettings = wantedSettings
 
-      this.#inTurn(() => this.#replaceServer(online, { isMember, isServing }))
+      this.#inTurn(() => this.#replaceServer(online, { isMember, isServing, showsPins }))
     }
 
     const stops = [lifecycle.changes.add(update), members.onChange(update), ledger.onChange(update)]
@@ -118,12 +117,14 @@ export class Serving {
   /** A member that does not serve still gets a `PublicServer` while its store has public copies. */
   async #replaceServer(
     online: Online,
-    { isMember, isServing }: { isMember: boolean; isServing: boolean },
+    { isMember, isServing, showsPins }: { isMember: boolean; isServing: boolean; showsPins: boolean },
   ): Promise<void> {
     const { lifecycle, store } = this.#deps
     await this.#closeServer()
 
-    if (online !== lifecycle.online || !isMember) return
+    if (online !== lifecycle.online) return
+    if (showsPins) this.#pinned = new PinnedContent({ ...this.#deps, online })
+    if (!isMember) return
     if (!isServing && !hasPublicCopies(store)) return
 
     const serverDeps = { ...this.#deps, online, config: () => lifecycle.config, gateway: () => this.#gatewayUrl }
@@ -136,16 +137,23 @@ export class Serving {
   }
 
   async #closeServer(): Promise<void> {
-    // `await using` disposes of the server when this function ends.
+    // `await using` disposes of both when this function ends.
     await using _server = this.#server
+    await using _pinned = this.#pinned
     this.#server = undefined
+    this.#pinned = undefined
   }
 }
 
-function whyNeverServing({ components }: Online, { network }: Config): string | undefined {
-  const { members, ledger } = components
-  if (network === 'open')
-    return `only a private cluster publishes; an open peer serves its content at the address in '${commands.config('gateway')}'`
+/** Such a peer is either a cluster of one, or withholds the content of its former cluster. */
+function isOpen({ components }: Online): boolean {
+  return components.isAlone || components.publicPins !== undefined
+}
+
+function whyNeverServing(online: Online): string | undefined {
+  if (isOpen(online)) return undefined
+
+  const { members, ledger } = online.components
   if (members.standing !== 'member') return 'this machine is not a member of a cluster'
 
   return may(ledger, members.self, 'writeRecords') ? undefined : "a storage machine cannot read its cluster's content"
