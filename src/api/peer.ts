@@ -93,6 +93,15 @@ const checkResult = object({
 })
 export type CheckResult = TypeOf<typeof checkResult>
 
+const gatewayTraffic = object({
+  kind: word(['ordinary', 'public'], 'that of the setting `gateway`, or of `public.gateway`'),
+  running: count('requests that are being answered'),
+  responses: list(object({ status: count(), count: count() })),
+  bytesSent: count(),
+  displaced: count('requests that were ended to admit others'),
+  blocksAhead: count('blocks that are held in advance'),
+})
+
 export const peerStatus = object({
   version: text(),
   home: text(),
@@ -186,6 +195,7 @@ export const peerStatus = object({
   ),
   uptimeSeconds: optional(count()),
   gateway: optional(text('gateway URL for browsers on this machine')),
+  gateways: optional(list(gatewayTraffic, 'the traffic of each gateway since the start')),
   s3: optional(text('URL of the S3 listener, if there is one')),
   webdav: optional(text('URL of the WebDAV listener, if there is one')),
   publicGateway: optional(text('URL of the `public.gateway` listener, if there is one')),

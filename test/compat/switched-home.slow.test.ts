@@ -64,6 +64,7 @@ for (const way of ['option', 'setting'])
       ...settings,
       log,
       gateway: '127.0.0.1:0',
+      'public.gateway': '127.0.0.1:0',
       bootstrap: stranger.identity().addresses,
     })
     const later = await addText(ben, 'later')
@@ -79,10 +80,13 @@ for (const way of ['option', 'setting'])
     assert.equal(partOf(ben).ipns.ownValue, undefined)
     assert.equal(await text(stranger.cat(published)), site)
     assert.equal(await atGateway(ben, later), 200)
+    const { publicGateway } = await ben.status()
+    const atPublicGateway = async (cid) => (await fetch(`${publicGateway}/ipfs/${cid}`, { method: 'HEAD' })).status
+    assert.deepEqual([await atPublicGateway(published), await atPublicGateway(later)], [200, 200])
 
     for (const [content, cid] of Object.entries(cids)) {
       assert.equal(await text(ben.cat(cid)), content)
-      assert.equal(await atGateway(ben, cid), 404)
+      assert.deepEqual([await atGateway(ben, cid), await atPublicGateway(cid)], [404, 404])
       assert.deepEqual(await Array.fromAsync(stranger.find(cid)), [])
       assert.deepEqual(await Array.fromAsync(partOf(ben).findHere(CID.parse(cid))), [])
     }

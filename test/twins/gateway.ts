@@ -8,7 +8,12 @@ import { directoryBlock, fileBlock, partOf } from '../../src/content/files/unixf
 import { Block, codecs } from '../../src/core/block.ts'
 import type { Passing } from '../../src/core/ports.ts'
 import { parseRef } from '../../src/core/ref.ts'
-import { type Gateway, type GatewayDeps, openGateway } from '../../src/interfaces/gateway/server.ts'
+import {
+  type Gateway,
+  type GatewayDeps,
+  type GatewayOptions,
+  openGateway,
+} from '../../src/interfaces/gateway/server.ts'
 import { VirtualClock } from './clock.ts'
 import { MemoryBlocks } from './memory-blocks.ts'
 
@@ -65,7 +70,7 @@ export const clock = new VirtualClock()
 
 /** `names` are what names of the cluster and of the DNS stand for. */
 export function gatewayAt(
-  options: { network: 'private' | 'open'; host?: string; page?: string },
+  options: Pick<GatewayOptions, 'network'> & Partial<GatewayOptions>,
   names: Record<string, string> = {},
 ): Promise<Gateway> {
   const dnslinks = new Map(Object.entries(names))

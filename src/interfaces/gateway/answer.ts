@@ -1,24 +1,32 @@
 // Handles a gateway request for content: parses its host and path, checks access, and replies with the content, a
 // redirect or an error message.
 
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
+import { budgeted } from '../../content/files/read/read-ahead-budget.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
-import type { BlockReader } from '../../core/ports.ts'
+import type { BlockReader, ReadAheadBudget } from '../../core/ports.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
-import { times } from '../../core/times.ts'
 import type { Reading, ReadOptions, Resolved } from '../../peer/ground/reading/reading.ts'
 import type { NameResolvers } from '../../peer/ground/reading/refs.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import { accepts } from '../http/accept.ts'
 import { hasToken } from '../http/listen.ts'
-import { isLoopbackClient as isThisMachine } from '../http/request-rate.ts'
+import { isLoopbackClient as isThisMachine, type TrustedProxies } from '../http/request-rate.ts'
 import { type Listener, refusalOf } from './access.ts'
+import { freshSecondsOf, recordSeconds, withCacheKeys } from './caching.ts'
 import { gatewayTimes } from './limits.ts'
-import { type Address, canonicalIpnsName, originOf, subdomainRedirectOf, uriRedirectOf } from './origins.ts'
+import {
+  type Address,
+  canonicalIpnsName,
+  isGatewayPath,
+  originOf,
+  subdomainRedirectOf,
+  uriRedirectOf,
+} from './origins.ts'
 import { escaped, pageHead, pagePolicy } from './page.ts'
 import type { PathCache } from './path-cache.ts'
 import { headersOf, Refused, type Reply, unstored } from './reply.ts'
@@ -37,13 +45,16 @@ export interface AnswerDeps {
     ): Promise<void>
   }
   routing: Pick<RoutingIndex, 'ipns'>
+  /** Answers the paths below `/routing/v1/`, which are otherwise unknown. */
+  answerRouting?(request: IncomingMessage, response: ServerResponse): Promise<void>
   clock: Pick<Clock, 'nowMs'>
 }
 
-/** Caches that all requests share. */
-export interface GatewayCaches {
+/** What all requests share. */
+export interface GatewayShared {
   /** The CIDs along recently resolved paths. */
   ways: PathCache
+  readAhead: ReadAheadBudget
 }
 
 export interface AnswerOptions extends Listener {
@@ -54,24 +65,30 @@ export interface AnswerOptions extends Listener {
   token: string | undefined
   /** In an open network: false for a block that is withheld. */
   mayServe?: ((cid: CID) => boolean) | undefined
+  /** The domain that has subdomains for content, as `localhost` always has. */
+  domain?: string | undefined
+  proxies?: TrustedProxies | undefined
 }
 
 export interface PendingRequest {
   request: IncomingMessage
+  response: ServerResponse
   signal: AbortSignal
   send(reply: Reply): Promise<void>
 }
 
 /** Throws Refused, and passes on errors from reading the content. */
 export async function answer(
-  deps: AnswerDeps & GatewayCaches,
+  deps: AnswerDeps & GatewayShared,
   options: AnswerOptions,
   pendingRequest: PendingRequest,
 ): Promise<void> {
-  const { request, send } = pendingRequest
+  const { request, response, send } = pendingRequest
   const { headers } = request
   const address = addressOf(request, options)
-  const contentRequest = parseContentRequest(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
+  const { domain } = options
+  const origin = isGatewayPath(address, domain) ? undefined : originOf(address.host, deps.reading.dnslinks, domain)
+  const contentRequest = parseContentRequest(address.url, headers.accept, origin)
 
   if (contentRequest?.kind === 'name' && options.token === undefined) throw new Refused(404, gatewayPaths)
 
@@ -85,8 +102,9 @@ export async function answer(
   if (refusal) throw new Refused(refusal.status, refusal.why)
 
   if (contentRequest) {
+    const sendCacheable = (reply: Reply) => send(withCacheKeys(reply, contentRequest, headers))
     try {
-      return await serve(deps, options, contentRequest, address, pendingRequest)
+      return await serve(deps, options, contentRequest, address, { ...pendingRequest, send: sendCacheable })
     } catch (error) {
       if (codeOf(error) !== 'REF_INVALID') throw error
       throw new Refused(
@@ -95,6 +113,8 @@ export async function answer(
       )
     }
   }
+
+  if (deps.answerRouting && address.url.startsWith('/routing/v1/')) return await deps.answerRouting(request, response)
 
   const location = uriRedirectOf(address.url)
   if (location) return await send({ status: 301, headers: { location } })
@@ -108,13 +128,14 @@ function isAuthorized(request: IncomingMessage, token: string | undefined): bool
   return token !== undefined && hasToken(request, token)
 }
 
-/** The URL that the client requested. X-Forwarded headers are trusted only from loopback, in an open network. */
-function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: Listener): Address {
+/** The URL that the client requested. In an open network, X-Forwarded headers of loopback and `proxies` count. */
+function addressOf({ url = '', headers, socket }: IncomingMessage, { network, proxies }: AnswerOptions): Address {
   // A browser that uses the gateway as a proxy sends an absolute URL: `http://HOST/PATH` instead of `/PATH`.
   const [, urlHost, urlPath] = /^http:\/\/([^/?]+)(.*)$/s.exec(url) ?? []
   const isAbsolute = urlHost !== undefined
 
-  const isTrusted = network === 'open' && isThisMachine(socket.remoteAddress ?? '')
+  const ip = socket.remoteAddress ?? ''
+  const isTrusted = network === 'open' && (isThisMachine(ip) || proxies?.has(ip) === true)
   const forwarded = (name: string) => (isTrusted ? headers[name]?.toString().split(',', 1)[0]?.trim() : undefined)
 
   return {
@@ -125,8 +146,8 @@ function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: 
 }
 
 async function serve(
-  { reading, routing, clock, ways }: AnswerDeps & GatewayCaches,
-  { network, token, mayServe }: AnswerOptions,
+  { reading, routing, clock, ways, readAhead }: AnswerDeps & GatewayShared,
+  { network, token, mayServe, domain }: AnswerOptions,
   asked: ContentRequest,
   address: Address,
   { request, signal, send }: PendingRequest,
@@ -134,26 +155,27 @@ async function serve(
   const { kind, format } = asked
   const isPublic = network === 'open' && kind !== 'name'
 
-  const redirect = redirectFor(asked, address)
+  const redirect = redirectFor(asked, address, domain)
   if (redirect) return await send(redirect)
 
   if (format === 'ipns-record') {
     if (kind !== 'ipns') throw new Refused(400, 'an IPNS record can be requested only for /ipns/NAME')
-    return await send(await recordReply(routing, asked, isPublic, signal))
+    return await send(await recordReply({ routing, clock }, asked, isPublic, signal))
   }
 
   const ref = refOf(asked)
-  const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
   const isAnonymous = !isAuthorized(request, token)
   // Other text than a CID would be tried as a name or a label, which only `/name/` may reveal.
   const restrict = kind === 'name' ? undefined : onlyIpns
   const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous, restrict }
 
   await reading.run(ref, 'gateway', options, async (stored, resolved, signal) => {
-    const content = network === 'open' && mayServe ? onlyServed(stored, resolved.root, mayServe) : stored
+    const served = network === 'open' && mayServe ? onlyServed(stored, resolved.root, mayServe) : stored
+    const content = budgeted(served, readAhead)
 
     const isHere = (cid: CID) => reading.isHere(cid)
     const atMs = clock.nowMs()
+    const freshSeconds = freshSecondsOf(kind, resolved.ipnsNames, atMs)
     const context = { asked, headers: request.headers, content, ways, isHere, freshSeconds, isPublic, atMs, signal }
 
     const { replyTo } = await contentReplies()
@@ -171,10 +193,7 @@ function onlyServed(reader: BlockReader, root: CID, mayServe: (cid: CID) => bool
   }
   requireServed(root)
 
-  const served: BlockReader = { get: async (cid, options) => await reader.get(requireServed(cid), options) }
-  if (reader.use) served.use = async (cid, work, options) => await reader.use!(requireServed(cid), work, options)
-  if (reader.fetchAll) served.fetchAll = (roots, options) => reader.fetchAll!(roots, options)
-  return served
+  return { get: async (cid, options) => await reader.get(requireServed(cid), options) }
 }
 
 function onlyIpns({ ipns }: NameResolvers): NameResolvers {
@@ -188,8 +207,8 @@ function refOf({ kind, names }: ContentRequest): string {
 }
 
 /** A redirect to the content's own subdomain, or to the canonical spelling of an IPNS name, if either is needed. */
-function redirectFor(asked: ContentRequest, address: Address): Reply | undefined {
-  const subdomainUrl = subdomainRedirectOf(asked, address)
+function redirectFor(asked: ContentRequest, address: Address, domain: string | undefined): Reply | undefined {
+  const subdomainUrl = subdomainRedirectOf(asked, address, domain)
   if (subdomainUrl) return movedTo(subdomainUrl)
   if (asked.kind !== 'ipns') return undefined
 
@@ -203,12 +222,12 @@ function redirectFor(asked: ContentRequest, address: Address): Reply | undefined
 
 /** A redirect. Its body explains it to users of programs that do not follow redirects. */
 function movedTo(location: string): Reply {
-  const headers = { location, vary: 'Accept', 'content-type': 'text/plain; charset=utf-8' }
+  const headers = { location, 'content-type': 'text/plain; charset=utf-8' }
   return { status: 301, headers, body: `this is at ${location} ('curl -L' follows the redirect)\n` }
 }
 
 async function recordReply(
-  routing: AnswerDeps['routing'],
+  { routing, clock }: Pick<AnswerDeps, 'routing' | 'clock'>,
   asked: ContentRequest,
   isPublic: boolean,
   signal: AbortSignal,
@@ -223,7 +242,7 @@ async function recordReply(
   const filename = asked.filename ?? `${name}.ipns-record`
   const etag = `"${name}.${record.sequence}.ipns-record"`
   const representation = { etag, type: mediaTypes['ipns-record'], filename, disposition: 'attachment' as const }
-  const freshSeconds = Math.floor(record.ttlMs / 1000)
+  const freshSeconds = recordSeconds(record, clock.nowMs())
 
   // `way` is the list of CIDs along a path. A record has none, so drop the header that would list them.
   const contentHeaders = headersOf(asked, { way: [] }, representation, { freshSeconds, isPublic })
@@ -247,7 +266,7 @@ export function errorReplyFor(error: unknown, accept = ''): Pick<Reply, 'status'
       'content-type': isPage ? 'text/html; charset=utf-8' : 'text/plain; charset=utf-8',
       'content-security-policy': pagePolicy,
       'cache-control': 'no-store',
-      ...(status === 401 && { 'www-authenticate': 'Bearer' }),
+      ...errorHeaders[status],
     },
     text,
   }
@@ -256,12 +275,20 @@ export function errorReplyFor(error: unknown, accept = ''): Pick<Reply, 'status'
 /** An error message quotes at most this many characters of a path. */
 const quotedPathCharactersMax = 200
 
+const errorHeaders: Record<number, Reply['headers']> = {
+  401: { 'www-authenticate': 'Bearer' },
+  405: { allow: 'GET, HEAD, OPTIONS' },
+  429: { 'retry-after': '1' },
+}
+
 const titles: Record<number, string> = {
   400: 'This is not a valid content address',
   401: 'This needs a token',
   403: 'You may not read this here',
   404: 'This was not found',
   406: 'This content is not available in that format',
+  410: 'This is no longer available',
+  429: 'There are too many requests',
   504: 'The request timed out',
 }
 

@@ -5,10 +5,10 @@ import { KiB } from '../../base/quantities.ts'
 export const gatewayLimits = {
   /** Concurrent connections to a gateway. */
   gatewayConnectionsMax: 512,
-  /** Concurrent requests. Each holds a few read-ahead blocks in memory. */
+  /** Concurrent requests. Each holds the block that it is sending in memory. */
   requestsMax: 128,
-  /** Concurrent requests from one address other than loopback. A browser makes six. */
-  requestsPerClient: 32,
+  /** Blocks that all requests together may read in advance: enough for eight downloads at full speed. */
+  readAheadBlocks: 56,
   /** Total size of a request's headers. Browsers send long ones. */
   headerBytesMax: 16 * KiB,
   /** Entries in the cache of resolved paths: enough for a few web sites and albums, in a few megabytes. */
@@ -42,6 +42,10 @@ export const gatewayTimes = {
   patienceMs: 20_000,
   /** A request fails with a timeout unless the first byte of its response is ready within this time. */
   gatewayMs: 30_000,
+  /** A request whose response has not begun after this long may lose its slot. Local content takes far less. */
+  searchingMs: 1_000,
+  /** So may one that has transferred no block for this long, which for the largest usual ones is 50 kB/s. */
+  stalledMs: 20_000,
   /** An idle connection is closed after this time, or after twice as long if the client has stopped reading. */
   idleMs: 60_000,
 } as const

@@ -1,7 +1,7 @@
-// The subdomain gateway. Each root CID or IPNS name gets its own browser origin, `CID.ipfs.localhost` or a configured
-// DNSLink host, so that scripts of one site cannot access another. Path requests to `localhost` are redirected to the
-// subdomain, except for verifiable formats (raw, CAR, IPNS record), which run no scripts. Pure. Format:
-// https://specs.ipfs.tech/http-gateways/subdomain-gateway/
+// The subdomain gateway. Each root CID or IPNS name gets its own browser origin, `CID.ipfs.DOMAIN` or a configured
+// DNSLink host, so that scripts of one site cannot access another. DOMAIN is `localhost` or the setting `public.domain`.
+// Path requests to it are redirected to the subdomain, except for verifiable formats (raw, CAR, IPNS record), which run
+// no scripts. Pure. Format: https://specs.ipfs.tech/http-gateways/subdomain-gateway/
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -17,16 +17,32 @@ import type { ContentRequest, Origin } from './request.ts'
 const labelMax = 63
 const libp2pKeyCodec = 0x72
 
-export function originOf(host: string, dnslinks: ReadonlyMap<string, string>): Origin | undefined {
-  // A subdomain has the form `LABEL.ipfs.localhost:PORT` or `LABEL.ipns.localhost:PORT`.
-  const [, label, kind, site] = /^([a-z0-9.-]+)\.(ipfs|ipns)\.(localhost(?::\d+)?)$/.exec(host.toLowerCase()) ?? []
-  if (label !== undefined) {
+const hostnameOf = (host: string): string => host.toLowerCase().replace(/\.?(:\d+)?$/, '')
+
+function hasSubdomains(host: string, domain: string | undefined): boolean {
+  const hostname = hostnameOf(host)
+  return hostname === 'localhost' || (hostname !== '' && hostname === domain)
+}
+
+export function originOf(host: string, dnslinks: ReadonlyMap<string, string>, domain?: string): Origin | undefined {
+  // A subdomain has the form `LABEL.ipfs.DOMAIN:PORT` or `LABEL.ipns.DOMAIN:PORT`. DOMAIN may itself contain `.ipfs.`.
+  const lowerHost = host.toLowerCase()
+  for (const { 1: kind, index } of lowerHost.matchAll(/\.(ipfs|ipns)(?=\.)/g)) {
+    const label = lowerHost.slice(0, index)
+    const site = lowerHost.slice(index + '.ipfs.'.length)
+    if (!/^[a-z0-9.-]+$/.test(label) || !hasSubdomains(site, domain)) continue
+
     const name = kind === 'ipns' ? nameInLabel(label) : label
     return { path: `/${kind}/${name}`, site }
   }
 
-  const hostname = host.toLowerCase().replace(/:\d+$/, '')
+  const hostname = hostnameOf(host)
   return dnslinks.has(hostname) ? { path: `/ipns/${hostname}`, site: undefined } : undefined
+}
+
+/** The gateway's own domain may be a DNSLink site too, which then gets all other paths. */
+export function isGatewayPath({ host, url }: Address, domain: string | undefined): boolean {
+  return /^\/(ipfs|ipns|routing\/v1)\//.test(url) && hasSubdomains(host, domain)
 }
 
 export interface Address {
@@ -40,10 +56,10 @@ export interface Address {
  * The subdomain URL to redirect to, or undefined to serve the request here. Throws Refused if the CID or name is too
  * long for a DNS label.
  */
-export function subdomainRedirectOf(asked: ContentRequest, address: Address): string | undefined {
+export function subdomainRedirectOf(asked: ContentRequest, address: Address, domain?: string): string | undefined {
   const { kind, origin } = asked
   if (kind === 'name') return undefined
-  if (!origin) return redirectFromPath(asked, address)
+  if (!origin) return hasSubdomains(address.host, domain) ? redirectFromPath(asked, address) : undefined
 
   // A DNSLink site keeps its own host name.
   if (origin.site === undefined) return undefined
@@ -60,12 +76,11 @@ function redirectToCanonical(asked: ContentRequest, site: string, { protocol, ur
   return `${protocol}://${label}.${asked.kind}.${site}${url}`
 }
 
-/** Redirects `localhost/ipfs/CID/a` to `CID.ipfs.localhost/a`. */
+/** Redirects `DOMAIN/ipfs/CID/a` to `CID.ipfs.DOMAIN/a`. */
 function redirectFromPath(asked: ContentRequest, { protocol, host, url }: Address): string | undefined {
   const { kind, format } = asked
   const isVerifiable = format === 'raw' || format === 'car' || format === 'ipns-record'
-  const isLocalhost = /^localhost(:\d+)?$/i.test(host)
-  if (isVerifiable || !isLocalhost) return undefined
+  if (isVerifiable) return undefined
 
   // Drop `/ipfs/CID` from the path, since the subdomain now says that.
   const rest = url.replace(/^\/ip[fn]s\/[^/?]*\/*/, '/')
@@ -76,7 +91,7 @@ function labelOf({ kind, names }: ContentRequest): string {
   const label = kind === 'ipns' ? labelOfName(names[0]!) : parseRef(names[0]!).root.toV1().toString(base32)
   if (label.length <= labelMax) return label
 
-  const why = `CID incompatible with DNS label length limit of ${labelMax}: it can be read at 127.0.0.1, and not at localhost`
+  const why = `CID incompatible with DNS label length limit of ${labelMax}: it can be read at an address without subdomains, such as 127.0.0.1`
   throw new Refused(400, why)
 }
 

@@ -1,37 +1,31 @@
 // The gateway's HTTP server, which serves content read-only to browsers, curl and IPFS clients on its own port, and
-// also serves links. It limits connections, requests per client, header size and the time to the first byte. Replies
-// from answer.ts are streamed with backpressure, and work stops when the client disconnects.
+// also serves links. It limits connections and the size of headers, and traffic.ts limits the requests.
 //
-// A request goes through `admitAndRespond` (the limits) to `respond`. That gets a `Reply` from answer.ts, or for a path
-// below `/link` from links/serve.ts, and writes it with `sendReply`.
+// A request goes through `admit` (the limits) to `respond`. That gets a `Reply` from answer.ts, or for a path below
+// `/link` from links/serve.ts, and writes it with `sendReply`.
 
 import { createServer, type IncomingMessage, type Server, ServerResponse } from 'node:http'
+import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import { option } from '../../advice/option.ts'
 import type { Clock } from '../../base/clock.ts'
-import { BaseError } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
 import type { Sentence } from '../../base/suggestions.ts'
 import { times } from '../../core/times.ts'
+import type { GatewayTraffic } from '../../peer/operations/page-links.ts'
 import type { Listen, Listening } from '../../peer/sharing/links/home-listener.ts'
 import type { Drain } from '../http/drain.ts'
 import { listen } from '../http/listen.ts'
-import { abortOnDisconnect, drained, writeAndFlush } from '../http/replies.ts'
-import { ConcurrencyLimiter, limitBody, shareConnections } from '../http/request-rate.ts'
+import { limitBody, shareConnections } from '../http/request-rate.ts'
 import { showsContent } from './access.ts'
-import {
-  type AnswerDeps,
-  type AnswerOptions,
-  answer,
-  errorReplyFor,
-  type GatewayCaches,
-  type PendingRequest,
-} from './answer.ts'
+import { type AnswerDeps, type AnswerOptions, answer, type GatewayShared, type PendingRequest } from './answer.ts'
 import { gatewayLimits, gatewayTimes } from './limits.ts'
 import { formIn, hasFiles } from './links/form.ts'
 import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
 import { PathCache } from './path-cache.ts'
-import type { Reply } from './reply.ts'
+import { Refused, type Reply } from './reply.ts'
+import { sendFailure, sendReply } from './send-reply.ts'
+import { type AdmittedRequest, busy, Traffic } from './traffic.ts'
 
 export interface Gateway extends AsyncDisposable {
   /** `http://127.0.0.1:8101` */
@@ -42,6 +36,7 @@ export interface Gateway extends AsyncDisposable {
   answerLink(request: IncomingMessage, response: ServerResponse): void
   /** Opens a listener that serves only links. */
   listenAtHome: Listen
+  traffic(): GatewayTraffic
 }
 
 /** Without `links`, a path below `/link` is a path like any other. */
@@ -69,23 +64,23 @@ const openNetworkHeaders = {
 /** Throws NodeError API_FAILED. */
 export async function openGateway(deps: GatewayDeps, options: GatewayOptions): Promise<Gateway> {
   const { host, port, network, naming = { what: 'the gateway', flag: option('gateway') } } = options
-  const server = limitedServer(network === 'open' ? openNetworkHeaders : securityHeaders)
-  const requestLimiter = new ConcurrencyLimiter({
-    perClient: gatewayLimits.requestsPerClient,
-    total: gatewayLimits.requestsMax,
-  })
+  const traffic = new Traffic(deps.clock)
+  const server = limitedServer(network === 'open' ? openNetworkHeaders : securityHeaders, traffic, options.proxies)
   const linkPages = deps.links && lazy(() => loadLinkPages(deps))
-  // The public gateway, which has no token, must forget a path when any block on it is unpublished.
-  const pathCache = new PathCache(options.token === undefined ? (cid) => deps.reading.isHere(cid) : undefined)
+
+  // A cached path skips the blocks along it, so strangers may use it only while they could read those.
+  const isReadable = (cid: CID): boolean => deps.reading.isHere(cid) && options.mayServe?.(cid) !== false
+  const ways = new PathCache((cid) => options.network !== 'open' || isReadable(cid))
 
   const admitAndRespond = (request: IncomingMessage, response: ServerResponse) => {
     const cancelBodyTimeout = limitBody(deps.clock, request, response)
     const pages = isLink(request.url ?? '') ? linkPages : undefined
-    const freeSlot = admit(requestLimiter, request, response, { isForLink: pages !== undefined })
-    if (!freeSlot) return
+    const address = options.proxies?.clientOf(request).ip ?? request.socket.remoteAddress ?? ''
+    const admitted = admit(traffic, request, response, { address, isForLink: pages !== undefined })
+    if (!admitted) return
 
-    response.once('close', freeSlot)
-    void respond({ ...deps, pages, ways: pathCache, cancelBodyTimeout }, options, request, response)
+    const { readAhead } = traffic
+    void respond({ ...deps, pages, ways, readAhead, address, cancelBodyTimeout }, options, admitted)
   }
 
   const answerLink: Gateway['answerLink'] = (request, response) => {
@@ -105,7 +100,8 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
     ...(await listenOn(server, { host, port, ...naming })),
     showsContent: showsContent(options) && (network === 'open' || !options.hasProxy),
     answerLink,
-    listenAtHome: (hostPort, admits) => listenAtHome(hostPort, admits, answerLink, deps.drain),
+    listenAtHome: (hostPort, admits) => listenAtHome(hostPort, admits, answerLink, { traffic, drain: deps.drain }),
+    traffic: () => traffic.counts(),
   }
 }
 
@@ -118,11 +114,11 @@ function listenAtHome(
   hostPort: string,
   admits: (ip: string) => boolean,
   answerLink: Gateway['answerLink'],
-  drain: Drain | undefined,
+  { traffic, drain }: { traffic: Traffic; drain: Drain | undefined },
 ): Promise<Listening> {
   // Split at the colon before the port, since an IPv6 host has colons too.
   const [host = '', port] = hostPort.split(/:(?=\d+$)/)
-  const server = limitedServer(securityHeaders).on('request', answerLink)
+  const server = limitedServer(securityHeaders, traffic).on('request', answerLink)
   server.on('connection', (socket) => {
     const ip = (socket.remoteAddress ?? '').replace(/^::ffff:/, '')
     if (!admits(ip)) socket.destroy()
@@ -132,9 +128,9 @@ function listenAtHome(
   return listenOn(server, { host, port: Number(port), what: 'links', flag: commands.configLinksHome() })
 }
 
-function limitedServer(common: Record<string, string>): Server {
+function limitedServer(common: Record<string, string>, traffic: Traffic, proxies?: GatewayOptions['proxies']): Server {
   const server = createServer({
-    ServerResponse: responseClassWith(common),
+    ServerResponse: responseClassWith(common, traffic),
     maxHeaderSize: gatewayLimits.headerBytesMax,
     headersTimeout: times.routingIdleMs,
     // Uploads have no time limit; `limitBody` ends all other slow requests.
@@ -144,7 +140,7 @@ function limitedServer(common: Record<string, string>): Server {
 
   server.timeout = gatewayTimes.idleMs
   server.maxConnections = gatewayLimits.gatewayConnectionsMax
-  shareConnections(server)
+  shareConnections(server, (ip) => proxies?.has(ip) === true)
   return server
 }
 
@@ -155,12 +151,13 @@ async function listenOn(server: Server, where: Parameters<typeof listen>[1]): Pr
 }
 
 /**
- * A response class whose `writeHead` adds the `common` headers. In Node.js this is much faster than calling `setHeader`
- * on each response.
+ * A response class whose `writeHead` counts the status, and adds the `common` headers. In Node.js this is much faster
+ * than calling `setHeader` on each response.
  */
-function responseClassWith(common: Record<string, string>): typeof ServerResponse {
+function responseClassWith(common: Record<string, string>, traffic: Traffic): typeof ServerResponse {
   return class<Request extends IncomingMessage> extends ServerResponse<Request> {
     override writeHead(status: number, headers?: unknown): this {
+      traffic.countResponse(status)
       return super.writeHead(status, { ...common, ...(headers as Reply['headers']) })
     }
   }
@@ -179,15 +176,15 @@ function asListenable(server: Server): Parameters<typeof listen>[0] {
 }
 
 /**
- * Takes a concurrency slot for a request and returns the function that frees it. Returns undefined if it has already
- * answered the request: for OPTIONS, for a method that is not allowed, or when no slot is free.
+ * Returns undefined if it has already answered the request: for OPTIONS, for a method that is not allowed, or when it
+ * gets no slot.
  */
 function admit(
-  requestLimiter: ConcurrencyLimiter,
+  traffic: Traffic,
   request: IncomingMessage,
   response: ServerResponse,
-  { isForLink }: { isForLink: boolean },
-): (() => void) | undefined {
+  { address, isForLink }: { address: string; isForLink: boolean },
+): AdmittedRequest | undefined {
   const isForm = (request.method === 'POST' || request.method === 'PUT') && isForLink
   // Only a POST or PUT to a link needs its body.
   if (!isForm) request.resume()
@@ -197,18 +194,15 @@ function admit(
     return undefined
   }
 
-  const refuse = (status: number, headers: Record<string, string>, why: string): void => {
-    response.writeHead(status, { ...headers, 'content-type': 'text/plain' }).end(`${why}\n`)
-  }
   const isRead = request.method === 'GET' || request.method === 'HEAD'
   if (!isRead && !isForm) {
-    refuse(405, { allow: 'GET, HEAD, OPTIONS' }, 'a gateway is for reading only')
+    sendFailure(request, response, new Refused(405, 'a gateway is for reading only'))
     return undefined
   }
 
-  const freeSlot = requestLimiter.begin(request.socket.remoteAddress ?? '')
-  if (!freeSlot) refuse(429, { 'retry-after': '1' }, 'the gateway is busy; try again later')
-  return freeSlot
+  const admitted = traffic.admit(request, response, address)
+  if (!admitted) sendFailure(request, response, busy())
+  return admitted
 }
 
 /** Accepts CONNECT from browsers that use the gateway as a proxy. Every tunnel leads back to this server. */
@@ -220,105 +214,49 @@ function answerTunnels(server: Server): void {
   })
 }
 
-interface RequestDeps extends AnswerDeps, GatewayCaches {
-  clock: Clock
+interface RequestDeps extends AnswerDeps, GatewayShared {
   /** Set if the request is for a link. */
   pages: (() => Promise<LinkPages>) | undefined
+  /** The visitor's IP address. */
+  address: string
   /** Removes the time limit for the request's body. */
   cancelBodyTimeout: () => void
 }
 
-interface PendingLinkRequest extends PendingRequest {
-  response: ServerResponse
-  /** Removes the time limit for the start of the reply. */
-  cancelReplyTimeout: () => void
-}
-
-async function respond(
-  deps: RequestDeps,
-  options: GatewayOptions,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  // The work is aborted when the client disconnects, or when the reply does not begin in time.
-  const controller = abortOnDisconnect(response, 'the reader went away')
-  const { signal } = controller
-  const timeoutError = () =>
-    new BaseError('TIMED_OUT', `the content was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
-  const cancelReplyTimeout = deps.clock.timer(gatewayTimes.gatewayMs, () => controller.abort(timeoutError()))
-
-  const isHead = request.method === 'HEAD'
-  const send = (reply: Reply) => sendReply(response, reply, { isHead, signal, cancelReplyTimeout })
+async function respond(deps: RequestDeps, options: GatewayOptions, admitted: AdmittedRequest): Promise<void> {
+  const { request, response, signal } = admitted
+  const pending = { ...admitted, send: (reply: Reply) => sendReply(admitted, reply) }
 
   try {
     const { pages } = deps
-    if (pages) await respondForLink(deps, await pages(), { request, response, signal, send, cancelReplyTimeout })
-    else await answer(deps, options, { request, signal, send })
+    if (pages) await respondForLink(deps, await pages(), pending)
+    else await answer(deps, options, pending)
   } catch (error) {
     sendFailure(request, response, signal.aborted ? signal.reason : error)
-  } finally {
-    cancelReplyTimeout()
   }
 }
 
 async function respondForLink(
-  deps: RequestDeps,
+  { address, cancelBodyTimeout }: RequestDeps,
   pages: LinkPages,
-  { request, response, signal, send, cancelReplyTimeout }: PendingLinkRequest,
+  { request, response, signal, send, noteProgress }: AdmittedRequest & PendingRequest,
 ): Promise<void> {
-  const { method = '', url = '', headers, socket } = request
+  const { method = '', url = '', headers } = request
   const isUpload = hasFiles(method, headers['content-type'])
   const form = method === 'POST' && !isUpload ? await formIn(request) : undefined
 
   // An upload may take any time, so the limits end when the link's page begins to read it.
-  const readUpload = (): AsyncIterable<Uint8Array> => {
-    cancelReplyTimeout()
-    deps.cancelBodyTimeout()
-    return request.iterator({ destroyOnReturn: false })
+  async function* readUpload(): AsyncGenerator<Uint8Array> {
+    cancelBodyTimeout()
+    noteProgress()
+
+    for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+      noteProgress()
+      yield chunk
+    }
   }
   const body = isUpload ? readUpload : undefined
-  const address = socket.remoteAddress ?? ''
   const hasBegun = () => response.headersSent
 
   await pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun })
-}
-
-function sendFailure(request: IncomingMessage, response: ServerResponse, error: unknown): void {
-  if (response.headersSent || response.destroyed) {
-    response.destroy()
-    return
-  }
-
-  const { status, headers, text } = errorReplyFor(error, request.headers.accept)
-  response.writeHead(status, headers).end(request.method === 'HEAD' ? undefined : text)
-}
-
-/** Sends a reply with backpressure. Headers wait for the first chunk, so an early failure gets an error status. */
-async function sendReply(
-  response: ServerResponse,
-  { status, headers, body, isPassing: reusesBuffers = false }: Reply,
-  { isHead, signal, cancelReplyTimeout }: { isHead: boolean; signal: AbortSignal; cancelReplyTimeout: () => void },
-): Promise<void> {
-  if (isHead || typeof body !== 'object' || body instanceof Uint8Array) {
-    response.writeHead(status, headers).end(isHead ? undefined : body)
-    return
-  }
-
-  const pieces = body[Symbol.asyncIterator]()
-  try {
-    let next = await pieces.next()
-    cancelReplyTimeout()
-    response.writeHead(status, headers)
-
-    while (!next.done) {
-      // A buffer that the body will reuse must have been sent before the next chunk is requested.
-      if (reusesBuffers) await writeAndFlush(response, next.value, signal)
-      else if (!response.write(next.value)) await drained(response, signal)
-      signal.throwIfAborted()
-      next = await pieces.next()
-    }
-    response.end()
-  } finally {
-    await pieces.return?.()
-  }
 }

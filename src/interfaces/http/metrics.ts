@@ -39,6 +39,7 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     ...backlogMetrics(status),
     ...recordMetrics(status),
     ...networkMetrics(status),
+    ...gatewayMetrics(status),
     ...failureMetrics(status),
     single('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
     single('process_resident_memory_bytes', memoryBytes, 'resident memory'),
@@ -104,6 +105,25 @@ function networkMetrics(status: Status): Metric[] {
     single('potluck_relay_reservations', relaying?.reservations, 'peers with a reservation on this relay'),
     single('potluck_relay_circuits', relaying?.circuits, 'connections relayed by this peer'),
     single('potluck_relay_bytes_total', relaying?.relayedBytes, 'bytes relayed'),
+  ]
+}
+
+function gatewayMetrics({ gateways = [] }: Status): Metric[] {
+  const perGateway = (name: string, field: 'running' | 'bytesSent' | 'displaced' | 'blocksAhead', help: string) => ({
+    name,
+    help,
+    samples: gateways.map((gateway): Sample => [gateway[field], { gateway: gateway.kind }]),
+  })
+  const responses = gateways.flatMap(({ kind, responses }) =>
+    responses.map(({ status, count }): Sample => [count, { gateway: kind, status: `${status}` }]),
+  )
+
+  return [
+    { name: 'potluck_gateway_responses_total', help: 'responses per gateway and status', samples: responses },
+    perGateway('potluck_gateway_sent_bytes_total', 'bytesSent', 'content bytes sent'),
+    perGateway('potluck_gateway_requests', 'running', 'running requests'),
+    perGateway('potluck_gateway_displaced_total', 'displaced', 'requests ended to admit others'),
+    perGateway('potluck_gateway_read_ahead_blocks', 'blocksAhead', 'blocks held in advance'),
   ]
 }
 

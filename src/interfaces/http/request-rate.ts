@@ -9,6 +9,12 @@ import { clientOf } from '../../core/client-address.ts'
 import { times } from '../../core/times.ts'
 import { httpLimits } from './limits.ts'
 
+/** The configured reverse proxies. */
+export interface TrustedProxies {
+  has(ip: string): boolean
+  clientOf(request: IncomingMessage): { ip: string; isProxied: boolean }
+}
+
 export class RequestRate {
   readonly #limiter: RateLimiter<string>
 

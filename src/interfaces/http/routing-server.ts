@@ -17,19 +17,20 @@ import { webLimits } from '../../peer/sharing/links/web-protocol.ts'
 import type { Drain } from './drain.ts'
 import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
-import { ConcurrencyLimiter, isLoopbackClient, limitBody, RequestRate, shareConnections } from './request-rate.ts'
-import { refuse, routeRouting } from './routing.ts'
+import {
+  ConcurrencyLimiter,
+  isLoopbackClient,
+  limitBody,
+  RequestRate,
+  shareConnections,
+  type TrustedProxies,
+} from './request-rate.ts'
+import { type RoutingDeps, refuse, routeRouting } from './routing.ts'
 
 export interface RoutingServer extends AsyncDisposable {
   /** `http://0.0.0.0:8102` */
   readonly address: string
   readonly port: number
-}
-
-/** The configured reverse proxies. */
-interface Proxies {
-  has(ip: string): boolean
-  clientOf(request: IncomingMessage): { ip: string; isProxied: boolean }
 }
 
 /** A request for a web link. */
@@ -54,7 +55,7 @@ interface RoutingServerDeps {
 /** Starts a hub's routing server. Throws NodeError API_FAILED. */
 export async function openRoutingServer(
   deps: RoutingServerDeps,
-  { host, port, proxies }: { host: string; port: number; proxies: Proxies },
+  { host, port, proxies }: { host: string; port: number; proxies: TrustedProxies },
 ): Promise<RoutingServer> {
   const app = Fastify({
     schemaController: noSchemas,
@@ -81,6 +82,16 @@ export async function openRoutingServer(
   return { address: `http://${host}:${boundPort}`, port: boundPort, [Symbol.asyncDispose]: async () => app.close() }
 }
 
+/** The routing API for another server, which has its own port, limits and rules of access. */
+export async function routingHandler(deps: RoutingDeps): Promise<FastifyInstance['routing']> {
+  const app = Fastify({ schemaController: noSchemas, routerOptions: { maxParamLength: limits.cidCharactersMax } })
+  answerFailures(app)
+  routeRouting(app, deps, { hubs: false })
+
+  await app.ready()
+  return app.routing
+}
+
 function answerFailures(app: FastifyInstance): void {
   app.setErrorHandler((error, _request, reply) => {
     const status = (error as { statusCode?: number }).statusCode
@@ -99,7 +110,7 @@ function answerFailures(app: FastifyInstance): void {
   )
 }
 
-function addressOf(request: IncomingMessage, proxies: Proxies): string {
+function addressOf(request: IncomingMessage, proxies: TrustedProxies): string {
   const { ip, isProxied } = proxies.clientOf(request)
 
   // Loopback addresses are exempt from per-client limits, but a client behind a proxy must not be. If the proxy
@@ -108,7 +119,7 @@ function addressOf(request: IncomingMessage, proxies: Proxies): string {
 }
 
 /** Limits the time for every request's body, and hands over the requests for web links. */
-function divertVisits(app: FastifyInstance, { clock, forwardVisit }: RoutingServerDeps, proxies: Proxies): void {
+function divertVisits(app: FastifyInstance, { clock, forwardVisit }: RoutingServerDeps, proxies: TrustedProxies): void {
   app.addHook('onRequest', async ({ raw: request }, reply) => {
     const liftBodyLimit = limitBody(clock, request, reply.raw)
     if (!forwardVisit || !request.url?.startsWith('/at/')) return
@@ -130,7 +141,11 @@ function divertVisits(app: FastifyInstance, { clock, forwardVisit }: RoutingServ
 }
 
 /** Refuses requests that exceed the limits, and then those that the hub's network does not allow. */
-function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; clock: Clock }, proxies: Proxies): void {
+function admit(
+  app: FastifyInstance,
+  { index, clock }: { index: RoutingIndex; clock: Clock },
+  proxies: TrustedProxies,
+): void {
   const rate = new RequestRate(clock)
   // One client may use a quarter of the searches.
   const requestLimiter = new ConcurrencyLimiter({

@@ -21,7 +21,8 @@ import { drained } from './replies.ts'
 import { type Filters, filtered, filtersOf, type PeerRecord } from './routing-filters.ts'
 
 export interface RoutingDeps {
-  index: RoutingIndex
+  /** Without `publishIpns`, the API is read-only. */
+  index: Pick<RoutingIndex, 'providers' | 'peer' | 'ipns'> & Partial<Pick<RoutingIndex, 'publishIpns'>>
   clock: Clock
 }
 
@@ -167,7 +168,7 @@ async function getIpns(
 
   const untilMs = Number(record.validUntilNs / 1_000_000n)
   const leftMs = Math.max(0, untilMs - clock.nowMs())
-  setCacheHeaders(reply, clock, Math.min(times.ipnsFreshMs, leftMs), leftMs)
+  setCacheHeaders(reply, clock, Math.min(record.ttlMs || times.ipnsFreshMs, leftMs), leftMs)
   reply.header('etag', `"${createHash('sha256').update(record.bytes).digest('base64url')}"`)
   // A record's expiry can be beyond the range of `Date`.
   if (untilMs <= dateMaxMs) reply.header('expires', new Date(untilMs).toUTCString())
@@ -180,6 +181,8 @@ async function putIpns(
   request: FastifyRequest<{ Params: { name: string } }>,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
+  if (!index.publishIpns) return refuse(reply, 501, 'this server accepts no IPNS records')
+
   const name = nameOf(request.params.name)
   if (!name) return refuse(reply, 400, 'this is not an IPNS name of an Ed25519 key')
   if (!(request.body instanceof Uint8Array))

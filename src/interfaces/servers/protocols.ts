@@ -8,6 +8,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { Config } from '../../peer/home/config.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import type { Drain } from '../http/drain.ts'
+import { gatewayProxies } from './gateway-proxies.ts'
 
 const adapters = {
   s3: { what: 'S3', load: async () => (await import('../s3/server.ts')).openS3 },
@@ -37,9 +38,9 @@ function addressIn(settings: Partial<Config>, protocol: Protocol): string | unde
   return settings[protocol]
 }
 
-function howToLogIn(protocol: Protocol): string {
+function howToLogIn(protocol: Protocol, { isOpen }: { isOpen: boolean }): string {
   if (protocol === 'kuboApi') return 'it needs no login, so every user of this machine can read and remove pins'
-  if (protocol === 'publicGateway') return 'it serves published content to everybody'
+  if (protocol === 'publicGateway') return `it serves ${isOpen ? 'pinned' : 'published'} content to everybody`
 
   const keyCreate = protocol === 'remoteApi' ? commands.keyCreateForApi : commands.keyCreate
   return `'${keyCreate('NAME')}' makes the credentials`
@@ -51,7 +52,8 @@ export async function openProtocol(
   options: { address: string; log: Log; drain: Drain },
 ): Promise<{ address: string } & AsyncDisposable> {
   const open = await adapters[protocol].load()
-  return await open(peer, options)
+  const withProxies = { ...options, proxies: gatewayProxies(peer.settings, options.log) }
+  return await open(peer, withProxies)
 }
 
 /**
@@ -65,6 +67,7 @@ export async function openProtocols(
 ): Promise<{ addresses: Addresses; lines: string[] }> {
   const addresses: Addresses = { s3: null, webdav: null }
   const lines: string[] = []
+  const isOpen = peer.settings.network === 'open'
 
   for (const protocol of Object.keys(adapters) as Protocol[]) {
     const { what } = adapters[protocol]
@@ -74,7 +77,7 @@ export async function openProtocols(
     try {
       const listener = scope.use(await openProtocol(protocol, peer, { address, log, drain }))
       addresses[protocol] = listener.address
-      lines.push(`${what} at ${listener.address}; ${howToLogIn(protocol)}`)
+      lines.push(`${what} at ${listener.address}; ${howToLogIn(protocol, { isOpen })}`)
     } catch (error) {
       if (addressIn(flags, protocol)) throw error
       log.warn(`${what} is not served: ${sentenceOf(error)}`)

@@ -19,6 +19,7 @@ import { serveDevices } from '../http/devices/serve.ts'
 import type { Drain } from '../http/drain.ts'
 import { hasProxy } from '../http/hosts.ts'
 import type { ApiServer } from '../http/server.ts'
+import { gatewayProxies } from './gateway-proxies.ts'
 import { answerVisits, forwardVisits, offerLinks } from './web-links.ts'
 
 export interface ServersDeps {
@@ -133,6 +134,7 @@ async function openGateway(
     const options: GatewayOptions = {
       ...hostPort(address),
       token,
+      proxies: gatewayProxies(peer.settings, log),
       // These are read for each request: an open peer becomes private when it joins a cluster.
       mayServe: (cid) => servingRuleOf(peer.rpc.deps.needOnline().components)?.(cid) !== false,
       get network() {
@@ -146,6 +148,7 @@ async function openGateway(
       await openGateway({ reading, routing, links, thumbnails, drain, clock: systemClock }, options),
     )
 
+    scope.defer(peer.page.showTraffic('ordinary', gateway.traffic))
     // Tell the links at which address they open.
     peer.opening.servedAt(gateway.address)
     // If the gateway listens on all addresses, give the page its loopback address.

@@ -33,7 +33,7 @@ export const hubKeys = {
   proxies: {
     fallback: [],
     explain:
-      'IP addresses or networks of the reverse proxies in front of WebSocket and the routing API; only their X-Forwarded-For header is trusted',
+      'IP addresses or networks of the reverse proxies in front of WebSocket, the routing API and the gateways, whose X-Forwarded-For header is trusted',
     parse: (value: unknown): string[] => {
       const list = textList(value)
       if (!list.every(isNetwork))

@@ -1,12 +1,13 @@
 // The settings of the second host and the second gateway, with which a member serves published content, and of what the
 // open network is told. They are part of `configKeys`.
-import { listener, oneOf, textList } from './config-parsers.ts'
+import { domainName, listener, oneOf, textList } from './config-parsers.ts'
 
 export interface PublicConfig {
   readonly 'public.listen': readonly string[]
   readonly 'public.bootstrap': readonly string[]
   readonly 'public.announce': readonly string[]
   readonly 'public.gateway': string
+  readonly 'public.domain': string
   readonly provide: 'roots' | 'files'
 }
 
@@ -34,8 +35,14 @@ export const publicKeys = {
   'public.gateway': {
     fallback: '',
     explain:
-      'HOST:PORT at which this member serves published content and its `dnslinks` to every browser; it then stores all of that content; empty: off',
+      'HOST:PORT at which every browser gets the pins of an open peer, or published content, which a member then stores whole; empty: off',
     parse: listener(8080),
+  },
+  'public.domain': {
+    atOnce: true,
+    fallback: '',
+    explain: 'domain under which the public gateway serves subdomains, as in CID.ipfs.DOMAIN and KEY.ipns.DOMAIN',
+    parse: domainName,
   },
   provide: {
     atOnce: true,

@@ -1,19 +1,24 @@
 // Single-use sign-in links to the web page of a running peer. The key is in the URL fragment, which browsers do not
 // send, so it appears in no server log and a link preview cannot use it up. The HTTP servers also store their addresses
-// in this class.
+// in this class, and the gateways their counts.
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import * as commands from '../../advice/commands.ts'
+import type { Status } from '../../api/peer.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { advise } from '../../base/suggestions.ts'
 import { operationLimits, operationTimes } from '../ground/limits.ts'
 import { NodeError } from '../home/errors.ts'
 
+type GatewayStatus = NonNullable<Status['gateways']>[number]
+export type GatewayTraffic = Omit<GatewayStatus, 'kind'>
+
 export class PageLinks {
   readonly #clock: Clock
   readonly #random: Random
   /** The monotonic time at which each key expires. */
   readonly #expiryByKey = new Map<string, number>()
+  readonly #traffic = new Map<GatewayStatus['kind'], () => GatewayTraffic>()
   /** `http://127.0.0.1:5101`; undefined while nothing is served. */
   address: string | undefined
   gateway: string | undefined
@@ -28,6 +33,16 @@ export class PageLinks {
   constructor({ clock, random }: { clock: Clock; random: Random }) {
     this.#clock = clock
     this.#random = random
+  }
+
+  /** Includes a gateway in `status`, until the returned function is called. */
+  showTraffic(kind: GatewayStatus['kind'], traffic: () => GatewayTraffic): () => void {
+    this.#traffic.set(kind, traffic)
+    return () => this.#traffic.delete(kind)
+  }
+
+  gateways(): GatewayStatus[] {
+    return Array.from(this.#traffic, ([kind, traffic]) => ({ kind, ...traffic() }))
   }
 
   /** Throws API_FAILED. */

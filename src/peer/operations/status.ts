@@ -51,6 +51,7 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
     failures,
     network: own.config.network,
     gateway: page.gateway,
+    gateways: page.gateways(),
     ...page.protocols,
   }
 }

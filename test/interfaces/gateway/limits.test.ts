@@ -124,19 +124,16 @@ test('oversized headers and malformed requests are refused', async () => {
   assert.equal(await statusOf('GET', 'x'), 400)
 })
 
-test('a remote client gets a share of the request slots, and loopback may use all', () => {
-  const underWay = new ConcurrencyLimiter({
-    perClient: gatewayLimits.requestsPerClient,
-    total: gatewayLimits.requestsMax,
-  })
+test('a remote client gets its share of a limiter, and loopback may use all', () => {
+  const underWay = new ConcurrencyLimiter({ perClient: 32, total: 128 })
   const begun = (address: string, count: number) =>
     Array.from({ length: count }, () => underWay.begin(address)).filter((end) => end !== undefined)
-  const ends = begun('192.0.2.1', gatewayLimits.requestsMax)
-  assert.equal(ends.length, gatewayLimits.requestsPerClient)
-  assert.equal(begun('2001:db8::1', 100).length + begun('2001:db8::ffff', 100).length, gatewayLimits.requestsPerClient)
+  const ends = begun('192.0.2.1', 128)
+  assert.equal(ends.length, 32)
+  assert.equal(begun('2001:db8::1', 100).length + begun('2001:db8::ffff', 100).length, 32)
   ends[0]!()
   assert.equal(begun('192.0.2.1', 2).length, 1)
-  assert.equal(begun('127.0.0.1', 1_000).length, gatewayLimits.requestsMax - 2 * gatewayLimits.requestsPerClient)
+  assert.equal(begun('127.0.0.1', 1_000).length, 64)
 })
 
 test('reading stops when a client stalls or disconnects', async () => {

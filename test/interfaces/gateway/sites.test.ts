@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
+import { freshSecondsOf } from '../../../src/interfaces/gateway/caching.ts'
 import { originOf, subdomainRedirectOf, uriRedirectOf } from '../../../src/interfaces/gateway/origins.ts'
 import { redirected, rulesIn } from '../../../src/interfaces/gateway/redirects.ts'
 import { parseContentRequest } from '../../../src/interfaces/gateway/request.ts'
@@ -13,6 +14,10 @@ const rules = `# comment
 /old/:year/:page /new/:page/:year 302
 /away https://other.example/ä 307
 /all/* /:splat
+/slash/ /index.html
+/docs ipns://docs.example 302
+/cdn/* //cdn.example/:splat
+/post/:id/:id-b /:id-b-:id.html
 /gone/* /gone.html 410\r
 /* /index.html 200`
 
@@ -24,29 +29,26 @@ test('the first matching rule applies, and a crafted path cannot redirect to ano
     ['/away', 307, 'https://other.example/%C3%A4'],
     ['/all/a/b', 301, '/a/b'],
     ['/all//evil.example', 301, '/evil.example'],
+    ['/all/a/', 301, '/a'],
+    ['/home/', 301, '/index.html'],
+    ['/slash', 301, '/index.html'],
+    ['/docs', 302, 'ipns://docs.example'],
+    ['/cdn/a', 301, '//cdn.example/a'],
+    ['/post/1/2', 301, '/2-1.html'],
     ['/all/%5Cevil.example', 301, '/%5Cevil.example'],
-    ['/gone/', 410, '/gone.html'],
+    ['/gone/a', 410, '/gone.html'],
+    ['/gone/', 200, '/index.html'],
     ['/', 200, '/index.html'],
   ]
   for (const [path, status, to] of expected) {
     const found = redirected(rulesIn(rules), path)
     assert.deepEqual([found?.status, found?.to], [status, to], path)
   }
-  assert.equal(redirected(rulesIn('/a /b'), '/a/'), undefined)
+  assert.equal(redirected(rulesIn('/a /b'), '/a/b'), undefined)
+  assert.equal(redirected(rulesIn('/a/* /b/:splat'), '/a')?.to, '/b/', 'if no other rule matches')
   const huge = rulesIn(`/* /${':splat'.repeat(10_000)}`)
   assert.throws(() => redirected(huge, `/${'a'.repeat(15_000)}`), /too long/, 'it would have 150 MB')
-  const wrong = [
-    '/a',
-    '/a /b 301!',
-    '/a /b 999',
-    '/a /b 200 x',
-    'a /b',
-    '/a b',
-    '/a*/b /c',
-    '/a https://b.example 200',
-    '/a //b',
-    '/a /%',
-  ]
+  const wrong = ['/a', '/a /b 301!', '/a /b 999', '/a /b 200 x', 'a /b', '/a b', '/a*/b /c', '/a javascript:b', '/a /%']
   for (const line of wrong) assert.throws(() => rulesIn(`\n${line}`), /could not parse _redirects: line 2/, line)
 })
 
@@ -82,7 +84,18 @@ const site = await folder(
   entry('404.html', await leaf('<h1>nothing here</h1>')),
   entry('_redirects', await leaf('/old /new.html\n/* /404.html 404')),
 )
-const gateway = await gatewayAt({ network: 'open' }, { 'site.example': `/ipfs/${site.cid}` })
+const page = await leaf('<html>app')
+const app = await folder(
+  entry(
+    '_redirects',
+    await leaf('/api/* https://api.example/:splat 200\n/find /?a=1&b=2#top\n/none/* / 404\n/* / 200'),
+  ),
+  entry('index.html', page),
+)
+const gateway = await gatewayAt(
+  { network: 'open', domain: 'gw.ipfs.example' },
+  { 'site.example': `/ipfs/${site.cid}`, 'gw.ipfs.example': `/ipfs/${app.cid}` },
+)
 after(() => gateway[Symbol.asyncDispose]())
 
 function ask(host: string, path: string, headers: Record<string, string> = {}): Promise<IncomingMessage> {
@@ -104,4 +117,63 @@ test('_redirects handles missing paths only for a site with its own origin', asy
   const byPath = await ask('127.0.0.1', `/ipfs/${site.cid}/old`)
   assert.equal(byPath.statusCode, 404)
   byPath.resume()
+})
+
+async function outcomeOf(...request: Parameters<typeof ask>) {
+  const response = await ask(...request)
+  return { status: response.statusCode, headers: response.headers, body: await text(response) }
+}
+
+test('a proxy rule fails only its own paths, a directory is a fallback, and a redirect keeps the query', async () => {
+  const visit = (path: string, headers = {}) => outcomeOf(`${app.cid}.ipfs.localhost`, path, headers)
+
+  const route = await visit('/some/route/')
+  assert.deepEqual([route.status, route.body, route.headers['content-type']], [200, '<html>app', 'text/html'])
+  assert.equal((await visit('/some/route')).headers.location, '/some/route/')
+  assert.equal((await visit('/api/users')).status, 500)
+  assert.equal((await visit('/find?b=3&c=4')).headers.location, '/?a=1&b=3&c=4#top')
+
+  const missing = await visit('/none/here', { 'if-none-match': route.headers.etag })
+  assert.deepEqual([missing.status, missing.body], [404, '<html>app'])
+})
+
+test("the owner's domain has subdomains, and may be a site too", async () => {
+  assert.equal((await outcomeOf(`${app.cid}.ipfs.GW.ipfs.example:443`, '/')).body, '<html>app')
+  assert.equal((await outcomeOf('site-example.ipns.gw.ipfs.example', '/old')).status, 301)
+  assert.equal((await outcomeOf('gw.ipfs.example', '/')).body, '<html>app')
+
+  const moved = await outcomeOf('gw.ipfs.example', `/ipfs/${app.cid}/a?b`, { 'x-forwarded-proto': 'https' })
+  assert.equal(moved.headers.location, `https://${app.cid}.ipfs.gw.ipfs.example/a?b`)
+
+  for (const other of ['example', 'xgw.ipfs.example', 'gw.ipfs.example.org'])
+    assert.equal((await outcomeOf(`${app.cid}.ipfs.${other}`, '/')).status, 404, other)
+})
+
+test('a cache learns which request headers have chosen a response', async () => {
+  const path = `/ipfs/${page.cid}`
+  const headersFor = async (url: string, headers = {}) => (await outcomeOf('127.0.0.1', url, headers)).headers
+
+  for (const headers of [{}, { 'if-none-match': `"${page.cid}"` }, { accept: 'application/json' }]) {
+    const { vary, 'content-location': location } = await headersFor(path, headers)
+    assert.deepEqual([vary, location], ['Accept', undefined])
+  }
+
+  const accept = 'application/vnd.ipld.car; dups=y'
+  const car = await headersFor(`${path}?dag-scope=block`, { accept })
+  assert.deepEqual([car.vary, car['content-location']], ['Accept', `${path}?dag-scope=block&format=car&car-dups=y`])
+  assert.equal((await headersFor(`${path}?format=car`, { accept }))['content-location'], undefined)
+
+  const forwarded = await headersFor('/old', { 'x-forwarded-host': 'site.example' })
+  assert.deepEqual([forwarded.vary, forwarded['cache-control']], ['Accept, x-forwarded-host', 'public, max-age=60'])
+})
+
+test('content is fresh no longer than the TTL or the validity of any name that has led to it', () => {
+  const nameWith = (ttlMs: number, leftMs = 1e9) => ({ record: { ttlMs, validUntilNs: BigInt(leftMs) * 1_000_000n } })
+  const secondsOf = (...names) => freshSecondsOf('ipns', names, 0)
+
+  assert.equal(secondsOf(nameWith(3_600_000)), 3_600)
+  assert.equal(secondsOf(nameWith(3_600_000), nameWith(5_000)), 5)
+  assert.equal(secondsOf(nameWith(3_600_000, 7_500)), 7)
+  assert.equal(secondsOf(nameWith(0)), 0)
+  assert.equal(secondsOf(), 60)
 })

@@ -6,7 +6,7 @@ import { encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { codecs } from '../../../../src/core/block.ts'
-import { rawBlock, temporary } from '../../../interfaces/library/peers.ts'
+import { rawBlock } from '../../../interfaces/library/peers.ts'
 import { clusterOf, eventually } from '../../../twins/cluster.ts'
 import { serving } from './stranger.ts'
 
@@ -130,12 +130,40 @@ test('a member serves again after a restart, except what was unpublished meanwhi
   await eventually('it has learned of it', async () => (await visit(`/ipfs/${ended.cid}`)).status === 404)
 })
 
-test('an open peer serves nothing there, and says so', async () => {
-  const warnings = []
-  const log = { debug() {}, info() {}, warn: (text) => warnings.push(text), error() {} }
-  await using peer = await temporary({ ...gateway, network: 'open', bootstrap: [], log })
-  const { cid } = await peer.add(Buffer.from('news'))
+test('the routing API has the published names, and only the public host as a provider', async () => {
+  await using cluster = await clusterOf([{ ...gateway, ...serving }])
+  const [anna] = cluster
+  const visit = await visitorOf(anna)
+  const hidden = await addDirectory(anna, 'hidden', { 'index.html': 'for members' })
+  const { cid } = await anna.peer.publish(await addDirectory(anna, 'site', site))
+  const name = (await anna.peer.ipns.create('site')).name.replace('/ipns/', '')
+  await anna.peer.names.publish(cid, { key: 'site', ttlMs: 5_000 })
+  await anna.peer.names.publish(cid)
 
-  await assertLikeUnknown(await visitorOf({ peer }), cid)
-  assert.match(warnings.join(), /the public gateway serves nothing: only a private cluster publishes/)
+  const providersOf = async (cid) => JSON.parse((await visit(`/routing/v1/providers/${cid}`)).text).Providers
+  const [provider, ...others] = await providersOf(cid)
+  assert.deepEqual([others, provider.Protocols, provider.Addrs.length], [[], ['transport-bitswap'], 1])
+  assert.notEqual(provider.ID, anna.id)
+  assert.deepEqual(await providersOf(hidden), [])
+
+  const peersOf = async (id) => JSON.parse((await visit(`/routing/v1/peers/${id}`)).text).Peers
+  assert.deepEqual([await peersOf(provider.ID), await peersOf(anna.id)], [[provider], []])
+
+  const accept = 'application/vnd.ipfs.ipns-record'
+  await eventually('the key is known', async () => (await visit(`/ipns/${name}/`)).status === 200)
+  const { headers, text } = await visit(`/routing/v1/ipns/${name}`, { accept })
+  assert.equal(text, (await visit(`/ipns/${name}`, { accept })).text)
+  assert.match(headers['cache-control'], /^public, max-age=5,/)
+  assert.equal(headers['access-control-allow-origin'], '*')
+  assert.equal((await visit(`/ipns/${name}/`)).headers['cache-control'], 'public, max-age=5')
+
+  assert.match((await visit(`/routing/v1/ipns/${anna.id}`, { accept })).text, /^no record/)
+  assert.equal((await visit(`/routing/v1/ipns/${name}`, { 'content-type': accept }, 'PUT')).status, 405)
+
+  await anna.peer.config('public.domain', 'Files.Example')
+  assert.equal((await visit('/old', { host: `${name}.ipns.files.example` })).text, 'a page')
+  assert.equal((await visit('/routing/v1/peers/x', { host: `${cid}.ipfs.files.example` })).status, 404)
+
+  const [{ kind, responses }] = (await anna.peer.status()).gateways.slice(-1)
+  assert.deepEqual([kind, responses.find(({ status }) => status === 405)], ['public', { status: 405, count: 1 }])
 })
