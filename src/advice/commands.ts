@@ -201,7 +201,8 @@ export const kitRevoke = command('kit revoke')
 
 // Access keys, links and mounts
 export const keyCreate = command('key create')
-export const keyCreateForPublishing = (name: string): Advised => line('key create', [name], ['--publish'])
+export const keyCreateForName = (name: string, key: string): Advised =>
+  line('key create', [name], ['--publish', '--ipns', key])
 export const keyCreateForApi = command('key create', '--api')
 export const keyCreateForFolder = (key: string, name: string): Advised => line('key create', [key], ['--folder', name])
 export const keyCreateWithFolderFlag = command('key create', '--folder')

@@ -18,9 +18,8 @@ const fields = {
     flag('the key can bypass governance mode and lift legal holds, and works only on the machine that created it'),
   ),
   api: optional(flag("the key can also use the `api.remote` listener, and never has an admin's rights")),
-  publish: optional(
-    flag("what the key adds over Kubo's RPC is published; it works only on the admin's machine that created it"),
-  ),
+  publish: optional(flag('what the key uploads and pins is published; it works only on admins')),
+  ipns: optional(text('the IPNS name that the key may move')),
   countsAsAdmin: optional(flag('the key can bypass governance mode and lift legal holds now, with or without `admin`')),
   device: optional(flag('the key belongs to a paired device, and works only on the machine that created it')),
   maker: text('peer ID of the machine that made the key'),
@@ -34,7 +33,7 @@ const endingKey = object({
   name: text(),
   id: text(),
   mayBeKept: flag(
-    'false for admin keys, keys that publish and paired devices, which work only on the machine that made them',
+    'false for admin keys, publishing keys of potluck 0.7.0 and paired devices, which work only on the machine that made them',
   ),
 })
 export type EndingKey = TypeOf<typeof endingKey>
@@ -53,6 +52,7 @@ export const keyOperations = {
       admin: fields.admin,
       api: fields.api,
       publish: fields.publish,
+      ipns: optional(text('with `publish`: the one IPNS key whose name it may move')),
     },
     result: object({ ...fields, secret: text("S3's secret key, WebDAV's password, and a bearer token") }),
   }),

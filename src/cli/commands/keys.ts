@@ -19,17 +19,19 @@ export const registerKeys: Register = (parent) => {
       ['--append-only', 'allow adding objects over S3, but not replacing or deleting them'],
       ['--admin', 'allow bypassing governance mode and lifting legal holds; the key works only on this machine'],
       ['--api', 'also allow metrics, content, DAG nodes, pins and names through the api.remote listener'],
-      ['--publish', "publish what it adds over Kubo's RPC, and allow IPNS keys; the key works only on this machine"],
+      ['--publish', 'publish what it uploads and pins; the key works only on admins'],
+      ['--ipns <key>', 'with --publish: allow moving the name of this one IPNS key'],
     ],
     examples: [
       'potluck key create backup',
       'potluck key create tv --folder films --read-only',
       'potluck key create laptop --append-only',
       'potluck key create shop --api',
+      'potluck key create deploy --api --publish --ipns www',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
-      const { folder: folders, readOnly, appendOnly, admin, api, publish } = flags as CreateFlags
-      const made = await peer.keys.create(name, { folders, readOnly, appendOnly, admin, api, publish, signal })
+      const { folder: folders, readOnly, appendOnly, admin, api, publish, ipns } = flags as CreateFlags
+      const made = await peer.keys.create(name, { folders, readOnly, appendOnly, admin, api, publish, ipns, signal })
       await output.result(made, `ID      ${made.id}\nsecret  ${made.secret}`)
       output.say(`the key '${made.name}' is for ${scopeOf(made)}; its secret is not shown again`)
     }),
@@ -77,7 +79,15 @@ export const registerKeys: Register = (parent) => {
   })
 }
 
-type CreateFlags = { folder?: string[]; readOnly?: true; appendOnly?: true; admin?: true; api?: true; publish?: true }
+type CreateFlags = {
+  folder?: string[]
+  readOnly?: true
+  appendOnly?: true
+  admin?: true
+  api?: true
+  publish?: true
+  ipns?: string
+}
 
 function lineOf(key: KeyInfo): string {
   const parts = [key.name, key.id, scopeOf(key)]
@@ -88,7 +98,7 @@ function lineOf(key: KeyInfo): string {
   return parts.join('  ')
 }
 
-function scopeOf({ folders, readOnly, appendOnly, admin, api, publish }: KeyInfo): string {
+function scopeOf({ folders, readOnly, appendOnly, admin, api, publish, ipns }: KeyInfo): string {
   const parts = [folders?.join(', ') ?? 'everything that is not private']
 
   if (readOnly) parts.push('read-only')
@@ -96,6 +106,7 @@ function scopeOf({ folders, readOnly, appendOnly, admin, api, publish }: KeyInfo
   else if (admin) parts.push('admin')
 
   if (api) parts.push('with the remote API')
-  if (publish) parts.push('publishing what it adds')
+  if (publish) parts.push('publishing what it uploads')
+  if (ipns) parts.push(`moving ${ipns}`)
   return parts.join(', ')
 }

@@ -42,6 +42,7 @@ export class Logins {
       isReadOnly: grant.isReadOnly,
       isApi: grant.isApi === true,
       mayPublish: grant.mayPublish === true,
+      deploy: grant.deploy,
     }
   }
 

@@ -17,6 +17,7 @@ import { levelIn } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { NodeError } from '../home/errors.ts'
 import { hasLeft } from '../node/departure.ts'
+import { findIpnsKey, listKeys } from '../node/ipns/key-listing.ts'
 import type { AccessKeysDeps } from './deps.ts'
 import { presentFolders } from './folders.ts'
 import { KeyCache } from './key-cache.ts'
@@ -29,8 +30,17 @@ import {
   isRefusal,
   mayBeKept,
 } from './key-status.ts'
-import { apiFieldsOf, freeName, kindOf, publishingFieldsOf, requireRoom } from './naming.ts'
-import { type EndedKey, type Grant, idOf, isKeyId, type KeyTerms, type Known, keyPrefix } from './record.ts'
+import { apiFieldsOf, freeName, kindOf, newSecret, requireRoom, requireValidPublishing } from './naming.ts'
+import {
+  type DeployTerms,
+  type EndedKey,
+  type Grant,
+  idOf,
+  isKeyId,
+  type KeyTerms,
+  type Known,
+  keyPrefix,
+} from './record.ts'
 import { watchRevocation } from './revocation.ts'
 import { findKey, hasRemoval, keyNames, readAllKeys, readKeyRecord, termsOf, writeKey } from './stored-keys.ts'
 import { inheritKey, keepKey } from './takeover.ts'
@@ -50,12 +60,21 @@ export class AccessKeys implements PeerKeys {
 
   create: PeerKeys['create'] = (
     name,
-    { folders, readOnly = false, appendOnly = false, admin = false, api = false, publish = false, ...options } = {},
+    {
+      folders,
+      readOnly = false,
+      appendOnly = false,
+      admin = false,
+      api = false,
+      publish = false,
+      ipns,
+      ...options
+    } = {},
   ) =>
     this.#deps.operations.run(options, (signal) =>
       this.#turns.run(async () => {
         const apiFields = apiFieldsOf(api, { folders, appendOnly, admin })
-        const publishingFields = publishingFieldsOf(publish, { folders, readOnly, appendOnly, admin })
+        requireValidPublishing({ publish, ipns }, { folders, readOnly, appendOnly, admin })
         const terms = await termsOf(this.#deps, name, { folders, readOnly, signal })
         const kind = kindOf({ readOnly, appendOnly, admin })
 
@@ -64,9 +83,20 @@ export class AccessKeys implements PeerKeys {
         if (publish) requireRight(ledger, members.self, 'createPublishingKey')
         requireRoom(await keyNames(this.#deps, { signal }), name)
 
-        return await writeKey(this.#deps, { ...terms, ...kind, ...apiFields, ...publishingFields }, signal)
+        const secret = newSecret(this.#deps.random)
+        const deployFields = publish && { isPublishing: true, deploy: await this.#deployTermsOf(secret, ipns, signal) }
+        return await writeKey(this.#deps, { ...terms, ...kind, ...apiFields, ...deployFields }, signal, secret)
       }),
     )
+
+  /** The key is bound to the IPNS name and not to its label, which another IPNS key may get later. */
+  async #deployTermsOf(secret: string, ipns: string | undefined, signal: AbortSignal): Promise<DeployTerms> {
+    const digest = sha256(Buffer.from(secret))
+    if (ipns === undefined) return { digest, ipnsName: undefined }
+
+    const { name } = findIpnsKey(await listKeys(this.#deps.needRecords(), { signal }), ipns)
+    return { digest, ipnsName: name }
+  }
 
   /**
    * Checks the key that a device will get, without creating it. Without `folders` the key covers the plain folders that
@@ -204,7 +234,7 @@ export class AccessKeys implements PeerKeys {
    * The grant of a key. Undefined if the key is unknown, does not work here, or belongs to a device. Throws if its
    * record cannot be read, and LEFT_CLUSTER, so that the client tries another member.
    */
-  async byId(id: string): Promise<Grant | undefined> {
+  async grantOf(id: string): Promise<Grant | undefined> {
     if (!isKeyId(id)) return undefined
 
     const entry = await this.#cache.get(id)
@@ -215,6 +245,12 @@ export class AccessKeys implements PeerKeys {
 
     const grant = grantHere(this.#deps, entry)
     return isRefusal(grant) ? undefined : grant
+  }
+
+  /** Like `grantOf`, for checking a signature, which needs the secret itself. */
+  async byId(id: string): Promise<(Grant & { secret: string }) | undefined> {
+    const grant = await this.grantOf(id)
+    return grant?.secret === undefined ? undefined : { ...grant, secret: grant.secret }
   }
 
   /**
@@ -230,14 +266,14 @@ export class AccessKeys implements PeerKeys {
   }
 
   /**
-   * Like `byId`, for a password or bearer token. Only S3 distinguishes appending from replacing, so an append-only key
+   * Like `grantOf`, for a password or bearer token. Only S3 distinguishes appending from replacing, so an append-only key
    * is read-only here.
    */
   async bySecret(secret: string): Promise<Grant | undefined> {
-    const grant = await this.byId(idOf(secret))
+    const grant = await this.grantOf(idOf(secret))
 
     const given = sha256(Buffer.from(secret))
-    const expected = sha256(Buffer.from(grant?.secret ?? ''))
+    const expected = grant?.deploy?.digest ?? sha256(Buffer.from(grant?.secret ?? ''))
     if (!timingSafeEqual(given, expected)) return undefined
 
     return grant?.isAppendOnly ? { ...grant, isReadOnly: true } : grant
@@ -245,6 +281,6 @@ export class AccessKeys implements PeerKeys {
 
   /** Checks a key periodically until the result is disposed of, and calls `end` if the key has stopped working. */
   onRevoked(id: string, end: () => void): Disposable {
-    return watchRevocation(this.#deps, () => this.byId(id), end)
+    return watchRevocation(this.#deps, () => this.grantOf(id), end)
   }
 }

@@ -2,7 +2,7 @@
 // that made the key.
 import { levelIn, roleIn, type State } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import type { Grant, Known, Refusal, StoredKey } from './record.ts'
+import type { DeployTerms, Grant, Known, Refusal, StoredKey } from './record.ts'
 import { type Rights, secretOf } from './secret.ts'
 
 /** The grant, or why the key does not work on this machine. */
@@ -14,6 +14,7 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
   if (makerRole === undefined || makerRole === 'storage') return 'makerDemoted'
   if (key.isAdmin && maker !== self) return 'adminElsewhere'
   if (key.isPublishing && makerRole !== 'admin') return 'makerDemoted'
+  if (key.isPublishing && key.deploy) return deployGrantOf(rights, known, key.deploy)
   if (key.isPublishing && maker !== self) return 'publishingElsewhere'
   const isLostToMaker = (folder: string): boolean => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'
   if (key.folders?.some(isLostToMaker)) return 'makerRevoked'
@@ -37,6 +38,15 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
     folders,
     plainIds: key.plainIds,
   }
+}
+
+function deployGrantOf(rights: Rights, known: Known, deploy: DeployTerms): Grant | Refusal {
+  const { id, key } = known
+  if (roleIn(rights.state, rights.self) !== 'admin') return 'notAdmin'
+
+  const opened = secretOf(rights, known)
+  const secret = typeof opened === 'string' ? undefined : opened.text
+  return { id, name: key.name, secret, isReadOnly: false, isApi: key.isApi === true, deploy, folders: undefined }
 }
 
 export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly

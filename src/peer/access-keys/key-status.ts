@@ -2,6 +2,7 @@
 // *maker*, the machine that wrote its record, and on the ledger, the signed history of roles and readers.
 import type { KeyInfo } from '../../api/keys.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { formatIpnsName } from '../../core/ipns-name.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { timeOf } from '../../core/units.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
@@ -52,6 +53,7 @@ export function infoOf(deps: AccessKeysDeps, entry: Known): KeyInfo {
     ...(key.isAdmin && { admin: true }),
     ...(key.isApi && { api: true }),
     ...(key.isPublishing && { publish: true }),
+    ...(key.deploy?.ipnsName && { ipns: `/ipns/${formatIpnsName(key.deploy.ipnsName)}` }),
     ...(countsAsAdmin && { countsAsAdmin: true }),
     maker,
     made,
@@ -99,7 +101,8 @@ export function isRefusal(result: object | Refusal): result is Refusal {
   return typeof result === 'string'
 }
 
-/** Whether another machine can take the key over. Sealed keys and those of devices work only on their maker. */
+/** Whether another machine can take the key over. It cannot if the key works only on its maker. */
 export function mayBeKept(key: StoredKey): boolean {
-  return !isSealed(key) && !key.isDevice
+  if (key.isDevice) return false
+  return !isSealed(key) || (key.deploy !== undefined && !key.isAdmin)
 }

@@ -1,6 +1,7 @@
 // Validates the options of a new access key, generates its name and secret, and finds keys by name.
 // access-keys.ts stores them.
 import * as commands from '../../advice/commands.ts'
+import { option } from '../../advice/option.ts'
 import type { Random } from '../../base/random.ts'
 import { advise, type Sentence } from '../../base/suggestions.ts'
 import { NodeError } from '../home/errors.ts'
@@ -37,18 +38,17 @@ export function apiFieldsOf(
   return { isApi: true }
 }
 
-/** The fields that make a key publish what it adds. */
-export function publishingFieldsOf(
-  publish: boolean,
+/** Throws REQUEST_INVALID unless the options of a key that publishes go together. */
+export function requireValidPublishing(
+  { publish, ipns }: { publish: boolean; ipns: string | undefined },
   others: { folders: readonly string[] | undefined; readOnly: boolean; appendOnly: boolean; admin: boolean },
-): Partial<Pick<StoredKey, 'isPublishing'>> {
+): void {
   if (typeof publish !== 'boolean') throw invalid('publish must be true or false')
-  if (!publish) return {}
+  if (ipns !== undefined && !publish)
+    throw invalid(advise`only a key that publishes can move an IPNS name; add ${option('publish')}`)
 
-  if (Object.values(others).some(Boolean))
+  if (publish && Object.values(others).some(Boolean))
     throw invalid('a key that publishes cannot be limited to folders, read-only, append-only or admin')
-
-  return { isPublishing: true }
 }
 
 export function named<Key extends Known>(all: readonly Key[], name: string): Key {

@@ -6,7 +6,7 @@ import { base32upper } from 'multiformats/bases/base32'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { bytes, flag, list, map, maybe, message, peerId, type TypeOf, text } from '../../core/shapes.ts'
+import { bytes, exactBytes, flag, list, map, maybe, message, peerId, type TypeOf, text } from '../../core/shapes.ts'
 import { NodeError } from '../home/errors.ts'
 
 export const keyLimits = {
@@ -21,7 +21,17 @@ export const keyLimits = {
 } as const
 
 export const keyPrefix = 'key/'
-export const adminKeyContext: Uint8Array = Buffer.from('potluck admin key 1')
+const adminKeyContext: Uint8Array = Buffer.from('potluck admin key 1')
+/** With another context, potluck 0.7.0 cannot decrypt a deploy key and give it the rights of its own publishing keys. */
+const deployKeyContext: Uint8Array = Buffer.from('potluck deploy key 1')
+
+const deployTerms = map('terms of a deploy key', {
+  /** The SHA-256 of the secret. With it, every admin can check the secret, and none has to store it. */
+  digest: exactBytes('digest', 32),
+  /** The one IPNS name that the key may move. */
+  ipnsName: maybe(peerId),
+})
+export type DeployTerms = TypeOf<typeof deployTerms>
 
 const stored = map('access key', {
   name: text('name', limits.machineNameBytesMax),
@@ -43,8 +53,8 @@ const stored = map('access key', {
   /** The key may use the remote API. */
   isApi: maybe(flag),
   /**
-   * What the key adds over Kubo's RPC is published. Its secret is encrypted like an admin key's, since members could
-   * otherwise publish with it. Older releases cannot decrypt that, and refuse the key.
+   * The key publishes. Its secret is encrypted like an admin key's, since members could otherwise publish with it.
+   * Without `deploy` it is from potluck 0.7.0, and works only on its maker.
    */
   isPublishing: maybe(flag),
   /** The admins that handed the key over as they left. Their departure does not end a key for private folders. */
@@ -57,6 +67,8 @@ const stored = map('access key', {
       keyLimits.foldersMax * limits.recordSiblingsHeldMax,
     ),
   ),
+  /** Makes a key that publishes a *deploy key*, which works at every admin. */
+  deploy: maybe(deployTerms),
 })
 export type StoredKey = TypeOf<typeof stored>
 /** What a key is called and what it allows. */
@@ -66,16 +78,21 @@ export const storedKeys = message(stored, {
   refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),
 })
 
-/** Whether only the key's maker can decrypt its secret, so that it works on no other machine. */
+/** Whether only the machine that created the key can decrypt its secret. */
 export function isSealed({ isAdmin, isPublishing }: Partial<StoredKey>): boolean {
   return Boolean(isAdmin || isPublishing)
+}
+
+export function sealingContextOf({ deploy }: Partial<StoredKey>): Uint8Array {
+  return deploy ? deployKeyContext : adminKeyContext
 }
 
 /** What a client with this access key may do on this machine. */
 export interface Grant {
   readonly id: string
   readonly name: string
-  readonly secret: string
+  /** Undefined for a deploy key that another machine has created. */
+  readonly secret: string | undefined
   readonly isReadOnly: boolean
   /** The key can replace or delete only restic's lock files, and cannot change settings. */
   readonly isAppendOnly?: boolean
@@ -83,8 +100,9 @@ export interface Grant {
   readonly isAdmin?: boolean
   /** The key may use the remote API. */
   readonly isApi?: boolean
-  /** What the key adds over Kubo's RPC is published. */
+  /** The key is one of potluck 0.7.0, and what it adds over Kubo's RPC is published. */
   readonly mayPublish?: boolean
+  readonly deploy?: DeployTerms
   /**
    * Maps each allowed folder (by name, or by ID if private) to whether it is writable. Undefined: all plain folders.
    */
@@ -148,7 +166,8 @@ export const refusals = {
   ...endings,
   storage: 'this is a storage machine',
   adminElsewhere: 'an admin key works only on the machine that made it',
-  publishingElsewhere: 'a key that publishes works only on the machine that made it',
+  publishingElsewhere: 'a publishing key from potluck 0.7.0 works only on the machine that made it',
+  notAdmin: 'a key that publishes works only on admins',
   unreadable: 'this machine cannot read its private folder',
   damaged: 'its record is damaged',
 }

@@ -6,7 +6,7 @@ import type { FolderKeys } from '../../network/rights/keys.ts'
 import { recipientsIn } from '../../network/rights/keys.ts'
 import { levelIn, type State } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import { adminKeyContext, idOf, isSealed, type Known } from './record.ts'
+import { idOf, isSealed, type Known, sealingContextOf } from './record.ts'
 
 export interface Rights {
   state: State
@@ -43,7 +43,7 @@ export function secretOf(
     if (isKnownToOthers(rights, folder, folderKey, departedAdmins)) isExposed = true
     secret = folderKey.open(secret)?.plain
   }
-  if (isSealed(key) && secret) secret = envelopes.open(secret, adminKeyContext)
+  if (isSealed(key) && secret) secret = envelopes.open(secret, sealingContextOf(key))
 
   const text = Buffer.from(secret ?? []).toString()
   return idOf(text) === id ? { text, isExposed } : 'damaged'

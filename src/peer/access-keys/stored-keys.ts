@@ -21,7 +21,6 @@ import { foldersNamed, unlimited } from './folders.ts'
 import { infoOf } from './key-status.ts'
 import { invalid, named, newSecret } from './naming.ts'
 import {
-  adminKeyContext,
   type FoundKey,
   idOf,
   isKeyId,
@@ -29,6 +28,7 @@ import {
   type KeyTerms,
   keyPrefix,
   type StoredKey,
+  sealingContextOf,
   storedKeys,
 } from './record.ts'
 
@@ -96,11 +96,11 @@ export async function writeKey(
   secret = newSecret(deps.random),
   options: PutOptions = { context: 'none' },
 ): Promise<KeyInfo & { secret: string }> {
-  const { records, keys, envelopes, members } = deps.needRecords()
+  const { keys, envelopes, members } = deps.needRecords()
 
   // Encrypt the secret in layers: for this machine if no other may know it, and then with each private folder's key.
   let sealed: Uint8Array = Buffer.from(secret)
-  if (isSealed(terms)) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
+  if (isSealed(terms)) sealed = envelopes.seal(members.self, sealed, sealingContextOf(terms))
   const privateIds = terms.folders?.filter(isPrivateId) ?? []
   for (const folder of privateIds) {
     const folderKey = await keys.current(folder)
@@ -116,13 +116,19 @@ export async function writeKey(
     handedOverBy: undefined,
     isApi: undefined,
     isPublishing: undefined,
+    deploy: undefined,
     ...terms,
     secret: sealed,
   }
-  await records.put(keyPrefix + id, storedKeys.encode(key), { ...options, signal })
+  return { ...(await putKey(deps, id, key, { ...options, signal })), secret }
+}
 
-  const info = infoOf(deps, { id, key, maker: members.self, atMs: deps.clock.nowMs() })
-  return { ...info, secret }
+/** Writes a key whose secret is encrypted already, and so makes this machine its maker. */
+export async function putKey(deps: AccessKeysDeps, id: string, key: StoredKey, options: PutOptions): Promise<KeyInfo> {
+  const { records, members } = deps.needRecords()
+  await records.put(keyPrefix + id, storedKeys.encode(key), options)
+
+  return infoOf(deps, { id, key, maker: members.self, atMs: deps.clock.nowMs() })
 }
 
 /** Decodes a key's record. Undefined if it is malformed or removed; a removal wins over a concurrent write. */

@@ -14,7 +14,7 @@ import { endingOf, grantHere, infoOf, isRefusal, mayBeKept } from './key-status.
 import { invalid } from './naming.ts'
 import { keyPrefix, refusals } from './record.ts'
 import { secretOf } from './secret.ts'
-import { decodeKeyRecord, findKey, writeKey } from './stored-keys.ts'
+import { decodeKeyRecord, findKey, putKey, writeKey } from './stored-keys.ts'
 
 /** Revives a key that has ended, for example because its maker has left. */
 export async function keepKey(
@@ -32,6 +32,15 @@ export async function keepKey(
     throw invalid(
       `the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`,
     )
+
+  if (key.deploy) {
+    // Any member can write a record that claims to be a deploy key.
+    if (!ledger.wasAdmin(maker, entry.atMs)) throw invalid(`the key '${key.name}' was not made by an admin; remove it`)
+
+    const info = await putKey(deps, entry.id, key, { context: entry.version, signal })
+    cache.delete(entry.id)
+    return { ...info, changed: true }
+  }
 
   const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, entry)
   if (isRefusal(secret))
@@ -81,7 +90,9 @@ export async function inheritKey(
   const earlier = key.handedOverBy?.filter((peer) => peer !== from) ?? []
   const terms = { ...key, isKept: true, handedOverBy: [...earlier, from].slice(-limits.membersMax) }
   // With the context, a concurrent removal of the key stays in force.
-  await writeKey(deps, terms, signal, grant.secret, { context: found.context, w: 'quorum' })
+  const options = { context: found.context, w: 'quorum' } as const
+  if (grant.secret === undefined) await putKey(deps, id, terms, { ...options, signal })
+  else await writeKey(deps, terms, signal, grant.secret, options)
   cache.delete(id)
   return true
 }

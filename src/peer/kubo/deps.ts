@@ -1,10 +1,13 @@
 // What the operations behind Kubo's RPC and the Pinning Service API need from a peer.
+import type { CID } from 'multiformats/cid'
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
+import type { DeployTerms } from '../access-keys/record.ts'
 import type { Operations } from '../ground/in-flight.ts'
 import type { PeerState } from '../ground/peer-state.ts'
+import type { Deployment } from '../ground/pins/deployment.ts'
 import type { ResolvedListener } from '../ground/pins/pin-request.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
 import type { PinReplacements } from '../ground/pins/replace/replacements.ts'
@@ -31,12 +34,34 @@ export interface RpcDeps
   > {
   peer: RpcPeer
   operations: Operations
-  replacements: Pick<PinReplacements, 'around'>
+  replacements: Pick<PinReplacements, 'beforeEnd' | 'around'>
   ipnsKeys: Pick<IpnsKeys, 'create' | 'rename'>
-  publishing: Pick<Publishing, 'publishSupplied' | 'isPublished' | 'end'>
+  publishing: Pick<
+    Publishing,
+    'publishSupplied' | 'isPublished' | 'end' | 'release' | 'publicationWith' | 'awaitServed'
+  >
+  deploys: DeployCalls
   /** Throws NO_PEER. */
   needOnline: () => Online
   pinning: () => PinningDeps
+}
+
+/** deploy/deploys.ts implements this. */
+export interface DeployCalls {
+  /** Undefined unless the caller has a deploy key. */
+  of(context: { caller: Caller; signal: AbortSignal }): DeployCall | undefined
+  /** With a `requestId`, what is published stays so for that request of the Pinning Service API. */
+  begin(keyId: string, signal: AbortSignal, requestId?: string): DeployCall
+}
+
+/** One call of a deploy key. */
+export interface DeployCall extends Deployment {
+  /** Publishes what has been pinned since the last `finish`. Throws NOT_PUBLISHED, after it has tried every root. */
+  finish(): Promise<void>
+  /** A block that keeps the key from publishing a DAG, if there is one. */
+  foreignBlockOf(root: CID): Promise<CID | undefined>
+  /** Gives up a publication for the request or, without one, for the key and all its requests. */
+  release(root: CID): ReturnType<Publishing['release']>
 }
 
 /** The authenticated sender of a request. */
@@ -46,8 +71,10 @@ export interface Caller {
   isReadOnly: boolean
   /** The key may use the remote API. */
   isApi?: boolean
-  /** What the key adds is published. */
+  /** The key is a publishing key of potluck 0.7.0. */
   mayPublish?: boolean
+  /** Set for a deploy key. */
+  deploy?: Pick<DeployTerms, 'ipnsName'> | undefined
   /** The request arrived at the listener `api.remote`. */
   isRemote?: boolean
   /** The request arrived at the listener `api.kubo`, without a login. It is treated like one with an access key. */

@@ -108,6 +108,7 @@ export class PinRequests {
       const request: ServiceRequest = {
         ...this.#newRequest(),
         keyId: replacedRequest ? replacedRequest.keyId : context.caller.keyId,
+        deployKey: context.caller.deploy && context.caller.keyId,
         isRemote: context.caller.isRemote,
         pin,
       }
@@ -321,6 +322,16 @@ export class PinRequests {
     return replacement.stage === 'queued' || this.#awaitsSuccessor(replacement)
   }
 
+  /** Whether a request was replaced, and its last replacement has not been published. Its site must then stay online. */
+  #isReplacedInVain({ successor }: StoredRequest): boolean {
+    if (successor === undefined) return false
+
+    const replacement = this.#entries.get(successor)?.request
+    if (!replacement || isBackground(replacement)) return true
+    if (replacement.successor !== undefined) return this.#isReplacedInVain(replacement)
+    return replacement.stage !== 'kept' || replacement.deployKey === undefined
+  }
+
   #start(request: StoredRequest): void {
     this.#dueOnConnectMs.delete(request.id)
     const stop = new AbortController()
@@ -339,7 +350,9 @@ export class PinRequests {
 
   async #attempt(request: StoredRequest, signal: AbortSignal): Promise<void> {
     const failure = await this.#deps.operations
-      .run({ signal }, (signal) => carryOut(this.#deps, request, signal))
+      .run({ signal }, (signal) =>
+        carryOut(this.#deps, request, { staysPublished: this.#isReplacedInVain(request), signal }),
+      )
       .then(() => undefined, describeError)
 
     await this.#changes.run(async () => {
@@ -410,17 +423,23 @@ export class PinRequests {
   }
 }
 
-function carryOut(deps: RpcDeps, request: StoredRequest, signal: AbortSignal): Promise<void> {
+function carryOut(
+  deps: RpcDeps,
+  request: StoredRequest,
+  options: Parameters<typeof releaseRequested>[2],
+): Promise<void> {
+  const { signal } = options
   const isQueued = request.stage === 'queued'
   if (isBackground(request))
     return isQueued ? keepInBackground(deps, request, signal) : releaseUnfinished(deps, request)
 
-  return isQueued ? keepRequested(deps, request, signal) : releaseRequested(deps, request, signal)
+  return isQueued ? keepRequested(deps, request, signal) : releaseRequested(deps, request, options)
 }
 
 /** A fetch is given up if its content cannot be pinned. One of the API is also given up after too many attempts. */
 function isHopeless(request: StoredRequest, failure: Failure): boolean {
   if (isBackground(request)) return isFinalCode(failure.code)
+  if (failure.code === 'NOT_PUBLISHED') return true
 
   return request.failures + 1 >= requestLimits.attemptsMax || failure.http === unprocessableStatus
 }

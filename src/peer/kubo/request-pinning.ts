@@ -5,24 +5,27 @@
 // - Outside a cluster, the local store protects the content from garbage collection under the name `request/ID`. Such
 //   a *named root* is separate from the user's ordinary pins.
 import { CID } from 'multiformats/cid'
+import { publicationTag } from '../../content/pins/pin.ts'
 import type { Lease } from '../../core/ports.ts'
 import { clusterPins, holdersPossible } from '../ground/pins/pinning-deps.ts'
 import { pinContent } from '../ground/pins/pins.ts'
 import { contentOf } from '../ground/reading/content.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
+import { NodeError } from '../home/errors.ts'
 import { requestRootPrefix } from '../home/tables.ts'
-import type { RpcDeps } from './deps.ts'
+import type { DeployCall, RpcDeps } from './deps.ts'
 import { fetchFromOutside, peersAt } from './origins.ts'
 import type { ServiceRequest, Verdict } from './request-record.ts'
 
-/** Fetches the content and keeps it. Idempotent. */
+/** Fetches the content and keeps it, and publishes it for a deploy key. Idempotent. */
 export async function keepRequested(deps: RpcDeps, request: ServiceRequest, signal: AbortSignal): Promise<void> {
   const online = deps.needOnline()
   refuseOnStorage(online)
 
   const root = CID.parse(request.pin.cid)
   using lease = deps.store.lease(`pin request ${request.id}`, { isForPin: true })
-  await fetchRequested(deps, request, lease, signal)
+  const deployment = deploymentOf(deps, request, signal)
+  await fetchRequested(deps, request, { lease, deployment }, signal)
 
   const pinningDeps = deps.pinning()
   const cluster = clusterPins(pinningDeps)
@@ -40,14 +43,25 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
     if (!isLeftOver) await pinContent(pinningDeps, root, {}, { signal })
   }
 
-  await pinContent(pinningDeps, root, { defaultLabel: request.pin.name }, { tag: request.id, signal })
+  await pinContent(pinningDeps, root, { defaultLabel: request.pin.name, deployment }, { tag: request.id, signal })
+
+  // A request can wait for long, and its key may have been revoked meanwhile.
+  if (deployment && !(await deps.peer.keys.grantOf(deployment.keyId)))
+    throw new NodeError('NOT_PUBLISHED', `${root} is pinned, but not published: its access key no longer works`)
+  await deployment?.finish()
+}
+
+/** Outside a cluster, a request has a root of its own, which is public and which no other request can remove. */
+function deploymentOf(deps: RpcDeps, { id, deployKey }: ServiceRequest, signal: AbortSignal): DeployCall | undefined {
+  if (deployKey === undefined || !clusterPins(deps.pinning())) return undefined
+  return deps.deploys.begin(deployKey, signal, id)
 }
 
 /** Fetches the content. Its *origins* are the peers that, according to the client, have it. */
 async function fetchRequested(
   deps: RpcDeps,
   { pin, isRemote }: ServiceRequest,
-  lease: Lease,
+  { lease, deployment }: { lease: Lease; deployment: DeployCall | undefined },
   signal: AbortSignal,
 ): Promise<void> {
   const root = CID.parse(pin.cid)
@@ -63,13 +77,20 @@ async function fetchRequested(
   }
 
   const mayUseOutside = !isOpenNetwork && settings['pins.origins'] && origins.length > 0
-  if (!mayUseOutside || (await isComplete(deps, root, signal))) return await fetchInOwnNetwork()
+  if (!mayUseOutside) return await fetchInOwnNetwork()
 
-  // The cluster may have the content even if the origins fail. If it does not, report the origins' failure.
-  await fetchFromOutside(deps, { root, lease, origins, signal }).catch((error: unknown) => {
+  // What a deploy key's origins send counts as its upload, so it may need them even for content that is here.
+  const needsOrigins = !(await isComplete(deps, root, signal)) || (await deployment?.foreignBlockOf(root)) !== undefined
+  if (!needsOrigins) return await fetchInOwnNetwork()
+
+  try {
+    await fetchFromOutside(deps, { root, lease, origins, signal })
+  } catch (error) {
+    // The cluster may have the content even if the origins fail. If it does not, report the origins' failure.
     signal.throwIfAborted()
-    return fetchInOwnNetwork().catch(() => Promise.reject(error))
-  })
+    return await fetchInOwnNetwork().catch(() => Promise.reject(error))
+  }
+  deployment?.sentDag(root)
 }
 
 /** Whether the content is already a pin with a proven copy, so that the origins need not be asked. */
@@ -78,11 +99,20 @@ async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promis
   return (status?.held ?? 0) > 0
 }
 
-/** Undoes `keepRequested`. */
-export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<void> {
+/** Undoes `keepRequested`. Throws STILL_NAMED while an IPNS name needs the request's publication. */
+export async function releaseRequested(
+  deps: RpcDeps,
+  request: ServiceRequest,
+  { staysPublished, signal }: { staysPublished: boolean; signal: AbortSignal },
+): Promise<void> {
+  const { id, pin } = request
   const root = CID.parse(pin.cid)
   const local = deps.store.pins
-  await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
+  const cluster = clusterPins(deps.pinning())
+  await cluster?.unpin(root, { tag: id, isAutomatic: true, signal })
+
+  const publication = staysPublished ? 'kept' : await deploymentOf(deps, request, signal)?.release(root)
+  if (publication === 'ended') await cluster?.unpin(root, { tag: publicationTag, isAutomatic: true, signal })
 
   const rootName = requestRootPrefix + id
   if (!local.kept(rootName)) return

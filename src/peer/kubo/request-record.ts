@@ -28,6 +28,8 @@ interface RequestState {
 export interface ServiceRequest extends RequestState {
   /** The ID of the access key that made the request; absent for the API's token. */
   readonly keyId?: string | undefined
+  /** The ID of the deploy key for which the content is published. */
+  readonly deployKey?: string | undefined
   /** It arrived at `api.remote`, so its origins are dialed only with the setting `pins.origins`. */
   readonly isRemote?: boolean | undefined
   readonly pin: RequestedPin

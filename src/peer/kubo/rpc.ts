@@ -1,4 +1,5 @@
 // The operations behind Kubo's RPC and the Pinning Service API. Each part is loaded when it is first used.
+import { Deploys, type DeploysDeps } from './deploy/deploys.ts'
 import { type RpcDeps, requestsTable } from './deps.ts'
 import type { PinRequests } from './pin-requests.ts'
 
@@ -7,8 +8,8 @@ export class Rpc implements AsyncDisposable {
   #requests: Promise<PinRequests> | undefined
   readonly #resumed = Promise.withResolvers<void>()
 
-  constructor(deps: RpcDeps) {
-    this.deps = deps
+  constructor(deps: DeploysDeps) {
+    this.deps = { ...deps, deploys: new Deploys(deps) }
   }
 
   requests(): Promise<PinRequests> {

@@ -25,6 +25,7 @@ import { refuseOnStorage } from '../ground/role-guard.ts'
 import { NodeError } from '../home/errors.ts'
 import { nameAt } from '../node/named-content.ts'
 import { notPublic } from '../node/public-pins.ts'
+import type { DeployCall } from './deps.ts'
 import { rpcLimits } from './limits.ts'
 import { cidOf, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
 
@@ -58,20 +59,22 @@ export function addEntries(
   { shape, onlyHash, pin, label, ...settings }: AddSettings,
 ): Promise<void> {
   return withWriter(context, { isHeldNext: pin, isUnpinned: !pin }, async (writer, _lease, signal) => {
+    const deployment = context.deps.deploys.of({ ...context, signal })
     const options = { ...settings, profile: { ...unixfsV0, ...shape }, entriesMax: rpcLimits.entriesMax, signal }
     const roots = await addUpload(onlyHash ? discardingWriter : writer, entries, options)
 
     // The blocks of one small pin are committed in the same transaction as its root.
     const isOneSmall = roots.length === 1 && roots[0]!.dagBytes <= limits.smallPinBytesMax
-    const sharesCommit = isOneSmall && pin && !publishes(context)
+    const sharesCommit = isOneSmall && pin && !publishes(context) && !deployment
     if (!sharesCommit) await writer.flush({ signal })
-    if (!pin || onlyHash) return
+    if (onlyHash) return
 
     const distinct = new Map(roots.map((root) => [root.cid.toString(), root]))
     await eachOf(distinct.values(), rpcLimits.atOnce, async ({ cid, name, dagBytes, blocks }) => {
-      const request = { label, defaultLabel: name }
+      deployment?.sentDag(cid)
+      if (!pin) return
 
-      // Only here has the caller sent every byte. Other calls can link to content that it has never seen.
+      const request = { label, defaultLabel: name, deployment }
       if (publishes(context)) await context.deps.publishing.publishSupplied(cid, request, signal)
       else
         await pinContent(context.deps.pinning(), cid, request, {
@@ -81,10 +84,11 @@ export function addEntries(
           ...(sharesCommit && { writer }),
         })
     })
+    await deployment?.finish()
   })
 }
 
-/** In the open network, every pin is public anyway. */
+/** Whether the caller has a publishing key of potluck 0.7.0, which publishes only what `add` pins. */
 function publishes({ caller, deps }: RpcContext): boolean {
   return caller.mayPublish === true && deps.peer.settings.network === 'private'
 }
@@ -104,19 +108,21 @@ export function putBlocks(
   { codec, hashCode, version, pin, isNode }: PutSettings,
 ): Promise<{ cid: CID; sizeBytes: number }[]> {
   return withWriter(context, { isForPin: pin, isUnpinned: !pin }, async (writer, lease, signal) => {
+    const deployment = context.deps.deploys.of({ ...context, signal })
     const stored: { cid: CID; sizeBytes: number }[] = []
     for await (const bytes of contents) {
       const block = hashCode === sha256Code ? Block.of(codec, bytes, version) : hashedBlock(codec, hashCode, bytes)
       if (isNode) checkedLinks(context)(block)
       if (!inlineBytes(block.cid)) await writer.put(block, { signal })
+      await deployment?.sent(block.cid)
       stored.push({ cid: block.cid, sizeBytes: bytes.byteLength })
       requireWithinLimit(stored.length, 'blocks')
     }
 
     await writer.flush({ signal })
-    if (!pin) return stored
+    if (pin) for (const { cid } of stored) await completeAndPin({ ...context, signal }, cid, { lease, deployment })
 
-    for (const { cid } of stored) await completeAndPin({ ...context, signal }, cid, lease)
+    await deployment?.finish()
     return stored
   })
 }
@@ -153,9 +159,14 @@ export function importCars(
   return withWriter(context, { isHeldNext: pin, isUnpinned: true }, async (writer, lease, signal) => {
     const result: ImportedCars = { roots: [], blocks: 0, sizeBytes: 0 }
     const distinctRoots = new Map<string, CID>()
+    const deployment = context.deps.deploys.of({ ...context, signal })
 
     for await (const car of cars) {
-      const { roots, blocks, sizeBytes } = await importCar({ writer }, car, { signal })
+      const { roots, blocks, sizeBytes } = await importCar(
+        { writer, onBlock: deployment?.sent.bind(deployment) },
+        car,
+        { signal },
+      )
       for (const root of roots) {
         distinctRoots.set(root.toString(), root)
         requireWithinLimit(distinctRoots.size, 'roots')
@@ -165,10 +176,13 @@ export function importCars(
     }
 
     await writer.flush({ signal })
+    await deployment?.finish()
     if (!pin) return result
 
     for (const cid of distinctRoots.values()) {
-      const error = await completeAndPin({ ...context, signal }, cid, lease).then(() => '', sentenceOf)
+      const error = await completeAndPin({ ...context, signal }, cid, { lease, deployment })
+        .then(() => deployment?.finish())
+        .then(() => '', sentenceOf)
       signal.throwIfAborted()
       result.roots.push({ cid, error })
     }
@@ -186,7 +200,11 @@ function checkedLinks({ deps, caller }: RpcContext): LinksOf {
   return deps.peer.reading.linksFor({ isByKey: caller.keyId !== undefined })
 }
 
-async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Promise<void> {
+async function completeAndPin(
+  context: RpcContext,
+  root: CID,
+  { lease, deployment }: { lease: Lease; deployment: DeployCall | undefined },
+): Promise<void> {
   const { deps, signal } = context
   // Called only for its check: it throws for the content of a private folder.
   await resolveIpfsPath(context, root.toString())
@@ -194,7 +212,7 @@ async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Pro
   await using content = contentOf(sources, { root, lease, signal })
 
   await content.fetchDag(root, { signal, linksOf: checkedLinks(context) })
-  await pinContent(deps.pinning(), root, {}, { signal })
+  await pinContent(deps.pinning(), root, { deployment }, { signal })
 }
 
 export function pinPath(
@@ -208,10 +226,12 @@ export function pinPath(
       ref.path.length === 0 ? { cid: ref.root, parents: [] } : await resolveWithParents(content, ref, options)
     const cid = refusePrivateBlock(target.cid)
     const pinning = context.deps.pinning()
+    const deployment = context.deps.deploys.of(context)
     const linksOf = peer.reading.linksFor({ isByKey: true })
 
     // This label lets `pin/rm` of the name find the pin.
-    const request = ipnsRefIn(path) ? { ...labels, defaultLabel: labels.defaultLabel || defaultLabelOf(path) } : labels
+    const defaultLabel = labels.defaultLabel || (ipnsRefIn(path) && defaultLabelOf(path))
+    const request = { ...labels, defaultLabel, deployment }
 
     if (!(await pinIfStored(pinning, cid, request, { ...options, linksOf }))) {
       await content.fetchDag(cid, options)
@@ -219,6 +239,7 @@ export function pinPath(
     }
 
     await keepWayTo(pinning, target, { ...ref, ...options, isOpen: peer.settings.network === 'open' })
+    await deployment?.finish()
     return cid
   })
 }
@@ -267,6 +288,7 @@ export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
     // As in Kubo, a pin can be removed while another one contains its content.
     const unpublishes = publishes(context) && (await deps.publishing.isPublished(cid, signal))
     if (unpublishes) await deps.publishing.end(cid, signal)
+    await deps.deploys.of({ caller, signal })?.beforeUnpin(cid)
 
     return await pinsetOf(deps.pinning()).unpin(cid, { isAutomatic: caller.keyId !== undefined, signal })
   })
@@ -275,11 +297,23 @@ export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
 /** Like `unpin`, except that a pin to which a name still points ends later, as programs move their name afterwards. */
 export async function unpinReplaced(context: RpcContext, old: CID, successor: CID): Promise<void> {
   const { deps, caller, signal } = context
+  const deployment = deps.deploys.of(context)
+  // The two versions of a CID have one publication.
+  if (deployment && old.toV1().equals(successor.toV1())) return
+  if (publishes(context)) await requireSuccessorPublished(context, old, successor)
+
   const name = await deps.operations.run({ signal }, (signal) => nameAt(deps.needOnline().components, old, { signal }))
   if (name === undefined) return void (await unpin(context, old))
 
-  const options = { replaces: old.toString(), isByKey: caller.keyId !== undefined, signal }
+  const options = { replaces: old.toString(), isByKey: caller.keyId !== undefined, deployment, signal }
   await deps.replacements.around(options, async () => ({ cid: successor.toString() }))
+}
+
+async function requireSuccessorPublished({ deps, signal }: RpcContext, old: CID, successor: CID): Promise<void> {
+  if (!(await deps.publishing.isPublished(old, signal)) || (await deps.publishing.isPublished(successor, signal)))
+    return
+
+  throw new NodeError('NOT_PUBLISHED', `${successor} is pinned, but not published, so ${old} stays published`)
 }
 
 /**

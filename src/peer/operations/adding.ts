@@ -41,7 +41,7 @@ interface Stored {
   pinned: PinInfo | undefined
 }
 
-export async function add(deps: AddingDeps, source: Source, given: AddOptions & { profile: string }): Promise<Added> {
+export async function add(deps: AddingDeps, source: Source, given: Options): Promise<Added> {
   const { pinning, collect } = deps
   const { onlyHash = false, signal, onProgress } = given
 
@@ -58,6 +58,8 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   const { cid, added, pinned } = pins
     ? await streamToMembers(deps, pins, source, options)
     : await storeHere(deps, source, options, { isPinned })
+
+  if (!onlyHash) given.deployment?.sentDag(cid)
 
   // No lease is held while waiting for copies, or garbage collection could free little during that time.
   const afterWaiting = await waitForCopies(pinning, cid, options, { signal, onProgress, pinned })

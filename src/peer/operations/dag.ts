@@ -139,6 +139,8 @@ export class Dag {
     const sizeBytes = blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
     requireWithin(options, sizeBytes)
 
+    for (const { cid } of blocks) await options.deployment?.sent(cid)
+
     const dag = { cid: root.cid, blocks, sizeBytes }
     if (options.pin === false) return await this.#storeUnpinned(dag, options)
 

@@ -11,6 +11,7 @@ import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { endingAtTotal } from '../../core/progress.ts'
 import { counted } from '../../core/units.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
+import type { DeployOptions } from '../ground/pins/deployment.ts'
 import { unpinnedNote, withNote } from '../ground/pins/pin-notes.ts'
 import { requireNoPinOptions, requireValidPinRequest } from '../ground/pins/pin-request.ts'
 import { copiesAdded } from '../ground/pins/pin-results.ts'
@@ -75,7 +76,7 @@ async function importPinned(
 async function storeRoots(
   deps: ImportDeps,
   car: AsyncIterable<Uint8Array>,
-  given: ImportOptions,
+  given: ImportOptions & DeployOptions,
 ): Promise<StoredRoot[]> {
   const options = withFetchLimit(given)
   const { signal, onProgress } = options
@@ -84,7 +85,8 @@ async function storeRoots(
   using lease = deps.store.lease('import', { isHeldNext: options.pin !== false, isUnpinned })
   await using writer = deps.store.writer(lease)
 
-  const { roots, blocks, sizeBytes } = await importCar({ writer: limited(writer, options) }, car, {
+  const onBlock = given.deployment?.sent.bind(given.deployment)
+  const { roots, blocks, sizeBytes } = await importCar({ writer: limited(writer, options), onBlock }, car, {
     signal,
     onProgress,
   })

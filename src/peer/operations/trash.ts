@@ -102,6 +102,7 @@ async function unpin(deps: TrashDeps, ref: string, { now, force, ...options }: O
 
   const components = deps.online()?.components
   if (!force && components) await requireUnnamed(components, cid, { signal })
+  await options.deployment?.beforeUnpin(cid)
 
   // An unpin by an access key counts as automatic, so that it does not end the holders' retention period.
   const isAutomatic = options.isByKey === true

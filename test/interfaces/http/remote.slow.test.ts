@@ -16,7 +16,7 @@ const localOperations = [
   ...['folders', 'keys', 'kits', 'links', 'overview', 'service', 'alerts', 'disks', 'mounts'],
   ...['get', 'gc', 'verify', 'pinOrphans', 'wait', 'events', 'doctor', 'config', 'stop', 'stopCheck', 'ui', 'setup'],
   ...['peers', 'connect', 'members', 'machines', 'invite', 'friendPreview', 'join', 'joinPreview', 'leave'],
-  ...['forget', 'recover', 'role', 'rotate', 'names.policy', 'names.publish'],
+  ...['forget', 'recover', 'role', 'rotate', 'names.policy'],
   ...['ipns.create', 'ipns.import', 'ipns.export', 'ipns.list', 'ipns.remove', 'ipns.restore'],
   ...['send', 'sendTo', 'follows', 'publish', 'publishAll', 'publishList', 'unpublish', 'provide', 'importKubo'],
 ]

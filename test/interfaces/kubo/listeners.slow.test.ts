@@ -56,14 +56,11 @@ for (const network of ['private', 'open'])
 
     const publisher = await remoteClient(peer, { api: true, publish: true }, 'publisher')
     for (const client of [app, publisher]) {
-      for (const call of [
-        `swarm/connect?arg=${watched.address}`,
-        `name/publish?arg=${cid}`,
-        'key/list',
-        'key/gen?arg=a',
-      ])
+      for (const call of [`swarm/connect?arg=${watched.address}`, `name/publish?arg=${cid}`, 'key/gen?arg=a'])
         await assert.rejects(client.rpc(call), denied, call)
     }
+    await assert.rejects(app.rpc('key/list'), denied)
+    assert.deepEqual(await publisher.rpc('key/list'), [{ Keys: [] }])
 
     const absent = await app.add('nobody has this', 'only-hash=true')
     const { requestid } = await app.pins('POST', '', { cid: absent, origins: [watched.address] })
@@ -122,7 +119,7 @@ test("api.kubo lets programs in with an ordinary key's rights, and no web page",
   assert.deepEqual(await listAt({ peer }), [])
 })
 
-test('only the add of a key that publishes makes content public, and only an admin has such a key', async (t) => {
+test('what a deploy key adds reaches strangers until it removes that, and only an admin has such a key', async (t) => {
   const { start } = await homesFor(t)
   const admin = await start('admin', { ...listeners, ...serving })
   const member = await start('member', listeners)
@@ -135,20 +132,6 @@ test('only the add of a key that publishes makes content public, and only an adm
   await using stranger = await strangerAt(await servedBy({ peer: admin, id: admin.identity().peerId }))
   assert.equal(await stranger.ask(cid), 4)
 
-  const { cid: kept } = await admin.add(Buffer.from('for the cluster'))
-  const car = Buffer.concat(await Array.fromAsync(admin.exportCar(kept)))
-  await publisher.rpc(`pin/add?arg=${kept}`)
-  await publisher.rpc('dag/import', [['car', car]])
-  await publisher.rpc('block/put?pin=true', [['block', 'for the cluster']])
-  await publisher.add('for the cluster', 'cid-version=1&only-hash=true')
-  await publisher.add('for the cluster', 'cid-version=1&pin=false')
-  await publisher.reaches((await publisher.pins('POST', '', { cid: kept })).requestid, 'pinned')
-  assert.deepEqual(
-    (await listAt({ peer: admin })).map((published) => published.cid),
-    [cid],
-  )
-  assert.equal(await stranger.ask(kept), 0)
-
   await publisher.rpc(`pin/rm?arg=${cid}`)
   assert.deepEqual(await listAt({ peer: admin }), [])
   assert.equal(await stranger.ask(cid), 0)
@@ -156,6 +139,6 @@ test('only the add of a key that publishes makes content public, and only an adm
   await assert.rejects(member.keys.create('own', { publish: true }), { code: 'ROLE_REFUSED' })
   await assert.rejects(admin.keys.create('reader', { publish: true, readOnly: true }), { code: 'REQUEST_INVALID' })
   const [listed] = await Array.fromAsync(member.keys.list())
-  assert.match(listed.problem, /only on the machine that made it/)
+  assert.match(listed.problem, /only on admins/)
   assert.equal(listed.countsAsAdmin, undefined)
 })

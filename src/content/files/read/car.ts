@@ -71,7 +71,7 @@ export async function* carOf(roots: CID[], blocks: AsyncIterable<Block> | Iterab
  * HASH_UNSUPPORTED, BLOCK_TOO_LARGE, and what the writer throws. Blocks written before an error are not removed.
  */
 export async function importCar(
-  deps: { writer: Pick<BlockWriter, 'put' | 'lend'> },
+  deps: { writer: Pick<BlockWriter, 'put' | 'lend'>; onBlock?: ((cid: CID) => Promise<void>) | undefined },
   pieces: AsyncIterable<Uint8Array>,
   { signal, onProgress }: Abortable & Reporting = {},
 ): Promise<Imported> {
@@ -90,6 +90,7 @@ export async function importCar(
       } finally {
         block.memory?.release()
       }
+      if (deps.onBlock) await deps.onBlock(block.cid)
       imported.blocks++
       imported.sizeBytes += block.bytes.byteLength
       onProgress?.({ phase: 'reading', done: input.offset, unit: 'bytes' })

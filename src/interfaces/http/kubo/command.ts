@@ -21,10 +21,11 @@ export type Command = {
   writes?: true
   /**
    * - `local`: it dials an address of the caller's choice, or uses an IPNS key, so `api.remote` does not offer it.
+   * - `name`: like `local`, except that a deploy key may call it anywhere, for its own IPNS name.
    * - `ipns`: it also needs the right to use named IPNS keys (rights.ts).
    * - `token`: no access key may call it.
    */
-  needs?: 'local' | 'ipns' | 'token'
+  needs?: 'local' | 'name' | 'ipns' | 'token'
   /** The minimum and maximum number of arguments. By default a command takes none. */
   args?: readonly [least: number, most: number]
   /** Space-separated `name` or `name|alias`. Options that only affect what `ipfs` prints are accepted and ignored. */

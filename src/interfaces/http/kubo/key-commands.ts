@@ -11,6 +11,7 @@ import { formatIpnsName, parseIpnsName, parseIpnsRef } from '../../../core/ipns-
 import { formatRef } from '../../../core/ref.ts'
 import { rsaBits } from '../../../core/rsa-key.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
+import { moveOwnName, ownIpnsKey } from '../../../peer/kubo/deploy/own-name.ts'
 import { resolveIpfsPath } from '../../../peer/kubo/paths.ts'
 import { blockAt } from '../../../peer/kubo/reads.ts'
 import { bodyOf, invalid, readAll } from '../foreign-call.ts'
@@ -32,7 +33,7 @@ const bases: Record<string, MultibaseEncoder<string>> = {
   z: base58btc,
 }
 
-const keyList: Command = { needs: 'local', options: 'l ipns-base', one: listKeys }
+const keyList: Command = { needs: 'name', options: 'l ipns-base', one: listKeys }
 
 export const keyCommands: Record<string, Command> = {
   'key/list': keyList,
@@ -49,7 +50,7 @@ export const keyCommands: Record<string, Command> = {
   'key/rename': { writes: true, needs: 'token', args: [2, 2], options: 'force|f ipns-base', one: rename },
   'name/publish': {
     writes: true,
-    needs: 'local',
+    needs: 'name',
     args: [1, 1],
     options: 'key|k lifetime|t ttl resolve allow-offline allow-delegated quieter|Q v1compat ipns-base',
     one: publish,
@@ -89,6 +90,11 @@ function refuseSelf(name: string, action: string): void {
 async function listKeys(call: Call): Promise<object> {
   const { deps, signal } = call
   const formatKey = keyFormatOf(call)
+  if (call.caller.deploy) {
+    const own = await ownIpnsKey(call)
+    return { Keys: own ? [formatKey(own)] : [] }
+  }
+
   const self = { key: 'self', name: deps.needOnline().host.network.self }
 
   const named = mayUseNamedKeys(call) ? await Array.fromAsync(deps.peer.ipns.list({ signal })).catch(noneOnHub) : []
@@ -109,11 +115,17 @@ async function generate(call: Call): Promise<object> {
   // As in Kubo, the size of an Ed25519 key is ignored.
   let kind: IpnsKeyKind = { type: 'ed25519' }
   const type = options.text('type')?.toLowerCase() ?? 'ed25519'
-  if (type === 'rsa') kind = { type, bits: options.integer('size', rsaBits.least, rsaBits.most) ?? rsaBits.least }
+  if (type === 'rsa') kind = { type, bits: rsaBitsOf(call) }
   else if (type !== 'ed25519') throw invalid('unrecognized key type; use ed25519 or rsa')
 
   const reword = inKuboWords({ KEY_EXISTS: `key with name '${name}' already exists` })
   return formatKey(await deps.ipnsKeys.create(name, kind, { signal }).catch(reword))
+}
+
+/** Kubo's Go client sends -1 for the default. */
+function rsaBitsOf({ options }: Call): number {
+  if (options.text('size') === '-1') return rsaBits.least
+  return options.integer('size', rsaBits.least, rsaBits.most) ?? rsaBits.least
 }
 
 async function importKey(call: Call): Promise<object> {
@@ -170,7 +182,7 @@ async function publish(call: Call): Promise<object> {
 
   const givenKey = options.text('key') || 'self'
   const isSelf = ['self', self, formatIpnsName(self)].includes(givenKey)
-  if (!isSelf) requireNamedKeys(call)
+  if (!isSelf && !call.caller.deploy) requireNamedKeys(call)
 
   options.onlyFlag('v1compat', true)
   const ttlMs = options.durationMs('ttl')
@@ -182,8 +194,8 @@ async function publish(call: Call): Promise<object> {
   const mustResolve = options.flag('resolve') ?? true
   if (mustResolve) await blockAt(call, path)
 
-  const { name, value } = await deps.peer.names
-    .publish(ref, { key: isSelf ? 'self' : givenKey, lifetimeMs, ttlMs, signal })
-    .catch(inKuboWords({ KEY_UNKNOWN: 'no key by the given name was found' }))
+  const terms = { key: isSelf ? 'self' : givenKey, lifetimeMs, ttlMs }
+  const moving = call.caller.deploy ? moveOwnName(call, ref, terms) : deps.peer.names.publish(ref, { ...terms, signal })
+  const { name, value } = await moving.catch(inKuboWords({ KEY_UNKNOWN: 'no key by the given name was found' }))
   return { Name: formatName(name), Value: value }
 }

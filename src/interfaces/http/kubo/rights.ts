@@ -9,6 +9,7 @@ import type { Command } from './command.ts'
 /** Throws ACCESS_DENIED. */
 export function requireRights(call: ForeignCall, { writes, needs }: Command): void {
   if (writes) requireWriter(call)
+  if (needs === 'name' && call.caller.deploy) return
   if (needs !== undefined) requireLocal(call)
 
   if (needs === 'ipns') requireNamedKeys(call)
@@ -18,7 +19,7 @@ export function requireRights(call: ForeignCall, { writes, needs }: Command): vo
 
 /** Whether the caller may list, create and use IPNS keys other than `self`. In a cluster, their names are public. */
 export function mayUseNamedKeys({ caller, deps }: ForeignCall): boolean {
-  if (caller.isRemote) return false
+  if (caller.isRemote || caller.deploy) return false
 
   const hasToken = caller.keyId === undefined
   return hasToken || caller.mayPublish === true || deps.peer.settings.network === 'open'
@@ -30,7 +31,7 @@ export function requireNamedKeys(call: ForeignCall): void {
   if (mayUseNamedKeys(call)) return
 
   throw denied(
-    advise`a cluster's IPNS keys need the API token, or a key from '${commands.keyCreateForPublishing('NAME')}'`,
+    advise`named IPNS keys need the API token; a key from '${commands.keyCreateForName('NAME', 'KEY')}' may move one`,
   )
 }
 

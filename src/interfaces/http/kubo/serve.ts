@@ -40,6 +40,7 @@ const statuses: Record<string, number> = {
   TOKEN_INVALID: 401,
   ACCESS_DENIED: 403,
   ROLE_REFUSED: 403,
+  NOT_PUBLISHED: 403,
   LOGINS_LIMITED: 429,
   CALLS_FULL: 503,
   PINS_UNREACHED: 503,

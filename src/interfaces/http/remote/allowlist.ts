@@ -41,6 +41,8 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   'name/watch': ['prefix', 'initial'],
   'name/history': ['name', 'r'],
   'name/policies': [],
+  // Only for a deploy key (deploying.ts).
+  'name/publish': ['ref', 'key', 'lifetimeMs', 'ttlMs'],
   'name/resolve': ['name'],
   'ipns/watch': ['name'],
 }

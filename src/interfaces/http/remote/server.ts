@@ -23,6 +23,7 @@ import { serveOpenApi } from '../openapi.ts'
 import { serveReady } from '../ready.ts'
 import { sendError } from '../replies.ts'
 import { argumentsForKey, narrowed, notOffered, remoteRoutes } from './allowlist.ts'
+import { performForKey } from './deploying.ts'
 
 const probes = new Set<string | undefined>(['/health', '/ready'])
 
@@ -58,6 +59,10 @@ export async function openRemoteApi(
       if (operation.gives === 'watch') request.socket.setTimeout(0).setKeepAlive(true, watchKeepAliveMs)
 
       return argumentsForKey(operation, args, callers.get(request)!)
+    },
+    (request, operation, performing) => {
+      const context = { deps: peer.rpc.deps, caller: callers.get(request)!, signal: performing.signal }
+      return performForKey(context, operation, performing)
     },
   )
   await app.ready()

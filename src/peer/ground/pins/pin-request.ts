@@ -16,10 +16,14 @@ import type { Expiry } from '../../../core/roots.ts'
 import { lastDateMs } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { isInOpenNetwork, requireMember } from '../../node/membership.ts'
+import type { DeployOptions } from './deployment.ts'
 import type { PinningDeps } from './pinning-deps.ts'
 
 /** `defaultLabel` applies if `label` is absent, and never replaces the label of an existing pin. */
-export type PinRequestOptions = PinningOptions & Pick<AddOptions, 'expiresWith'> & Pick<PinOptions, 'defaultLabel'>
+export type PinRequestOptions = PinningOptions &
+  Pick<AddOptions, 'expiresWith'> &
+  Pick<PinOptions, 'defaultLabel'> &
+  DeployOptions
 
 export interface ResolvedListener {
   /** Awaited before blocks are fetched: once the REF's `root` is known, and again with the `cid` that its path leads to. */

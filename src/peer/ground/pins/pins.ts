@@ -40,6 +40,7 @@ export async function pinContent(
   const isByName = ipnsRefIn(request.defaultLabel ?? '') !== undefined
   const isOlder = isByName && (await pinset.requestsOf(cid, { signal })).ids.length > 0
 
+  request.deployment?.beforePin(cid)
   return await pinset.pin(cid, isOlder ? { ...request, defaultLabel: undefined } : request, { ...options, estimate })
 }
 

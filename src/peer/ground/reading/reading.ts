@@ -19,6 +19,7 @@ import { dnslinksIn } from '../../home/dnslinks.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
+import type { DeployOptions } from '../pins/deployment.ts'
 import { type Content, contentOf } from './content.ts'
 import { FolderLookup } from './folder-lookup.ts'
 import {
@@ -45,7 +46,7 @@ export interface Resolved extends MatchedRef {
   space?: Space | undefined
 }
 
-export interface KeyOptions {
+export interface KeyOptions extends DeployOptions {
   /** The caller has an access key. It sees no private folder, and does not get this machine's rights as an admin. */
   isByKey?: boolean | undefined
 }

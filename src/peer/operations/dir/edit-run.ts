@@ -47,7 +47,7 @@ export class EditRun implements AsyncDisposable {
 
   /** Applies the changes, fetches what the new tree lacks here, and returns its root. */
   async apply(ref: string, changes: readonly Change[]): Promise<CID> {
-    const { signal } = this.#options
+    const { signal, deployment } = this.#options
 
     const resolved = await this.#resolve(ref)
     await using content = this.#contentAt(resolved)
@@ -55,8 +55,12 @@ export class EditRun implements AsyncDisposable {
     const { block: original } = await resolvePath(reader, resolved, { signal })
 
     const profile = this.#profileFor(original.cid)
-    const writer = { put: (block: Block) => this.#writer.put(block, { signal }) }
-    const tree = new TreeEdit({ profile, reader, writer }, original)
+    const put = (block: Block): Promise<void> => {
+      deployment?.built(block.cid)
+      return this.#writer.put(block, { signal })
+    }
+    const tree = new TreeEdit({ profile, reader, writer: { put } }, original)
+    deployment?.builtFrom(original.cid)
 
     for (const change of changes) {
       signal.throwIfAborted()
@@ -103,6 +107,7 @@ export class EditRun implements AsyncDisposable {
 
     if (typeof source !== 'string') {
       const { cid, tsize } = await addStream({ writer }, source, common)
+      this.#options.deployment?.sentDag(cid)
       return { cid, tsize, isDirectory: false }
     }
 
@@ -127,6 +132,7 @@ export class EditRun implements AsyncDisposable {
 
     const { block } = await resolvePath(this.#readerOf(content), resolved, { signal: this.#options.signal })
     const entry = entryOf(block)
+    this.#options.deployment?.builtFrom(entry.cid)
     await this.#complete(content, entry.cid)
     return entry
   }

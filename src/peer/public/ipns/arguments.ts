@@ -37,27 +37,7 @@ export function requireValue(value: string): void {
   else if (!isDomain) parseIpnsName(root)
 }
 
-/** Finds a key by its label or its IPNS name. Throws KEY_UNKNOWN, REQUEST_INVALID and QUORUM_UNAVAILABLE. */
-export function findKey<Key extends StoredKey>(listing: Concluded<Key[]>, given: string): Key {
-  const keys = acceptPartial(listing)
-  const labeled = keys.filter(({ label }) => label === given.normalize('NFC'))
-
-  // Two admins can have chosen the same label concurrently.
-  if (labeled.length > 1) {
-    const names = labeled.map(({ name }) => formatIpnsName(name)).join(' or ')
-    throw new NodeError('REQUEST_INVALID', `${labeled.length} IPNS keys are called '${given}'; say ${names} instead`)
-  }
-
-  const bare = given.replace(/^\/ipns\//, '')
-  const key = labeled[0] ?? keys.find(({ name }) => name === bare || formatIpnsName(name) === bare)
-  if (key) return key
-
-  requireConclusive(listing)
-  const shown = given.slice(0, ipnsLimits.labelCharactersMax)
-  throw new NodeError('KEY_UNKNOWN', advise`there is no IPNS key '${shown}'; '${commands.ipnsLs()}' lists them`)
-}
-
-/** Like `findKey`, among removed keys that are sorted from the last removed one. Throws KEY_UNKNOWN. */
+/** Like `findIpnsKey`, among removed keys that are sorted from the last removed one. Throws KEY_UNKNOWN. */
 export function findRemovedKey<Key extends StoredKey>(listing: Concluded<Key[]>, given: string): Key {
   const bareName = given.replace(/^\/ipns\//, '')
   const isMeant = ({ label, name }: Key): boolean =>

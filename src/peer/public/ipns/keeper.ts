@@ -146,11 +146,17 @@ export class KeyKeeper extends WakeableWorker implements Disposable {
     for (const stop of [...this.#stops, ...this.#watches]) stop()
   }
 
-  #noteKey({ key }: Found): void {
-    const name = key.slice(ipnsKeyPrefix.length) as PeerId
+  #noteKey(found: Found): void {
+    const { store } = this.#deps
+    const name = found.key.slice(ipnsKeyPrefix.length) as PeerId
+
+    // The worker may be resting, and a deploy job may unpublish the old value at once. The step repeats what fails here.
+    const isMoved = store.keyIn(found)?.signed?.value !== this.#keys.get(name)?.signed?.value
+    if (isMoved && this.#deps.announcer.recordOf(name)) this.refresh(name, {}).catch(useFallback)
+
     this.#changed.add(name)
     this.wake()
-    this.#deps.store.components.ipns.published.emit(name)
+    store.components.ipns.published.emit(name)
   }
 
   #notePublication({ key }: Found): void {

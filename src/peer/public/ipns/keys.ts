@@ -30,12 +30,12 @@ import type { Operations } from '../../ground/in-flight.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Components } from '../../node/assemble.ts'
-import type { ListedKey } from '../../node/ipns/key-listing.ts'
+import { findIpnsKey, type ListedKey } from '../../node/ipns/key-listing.ts'
 import { ipnsLimits, ipnsTimes } from '../../node/ipns/limits.ts'
 import { type KeyState, nextSequence, readersOf, type SignedValue, type StoredKey } from '../../node/ipns/record.ts'
 import { requireRecords } from '../../node/membership.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import { findKey, findRemovedKey, labelOf, requireFreeLabel, requireValue, restoredLabel } from './arguments.ts'
+import { findRemovedKey, labelOf, requireFreeLabel, requireValue, restoredLabel } from './arguments.ts'
 import { KeyStore } from './key-store.ts'
 import type { PublicNames } from './public-names.ts'
 import { valuesOfRef } from './ref-values.ts'
@@ -106,7 +106,7 @@ export class IpnsKeys {
     { dryRun, signal }: OptionsOf<typeof ipnsOperations.export>,
   ): AsyncGenerator<Uint8Array> {
     const store = this.#adminStore()
-    const key = findKey(await store.list({ signal }), given)
+    const key = findIpnsKey(await store.list({ signal }), given)
     yield requireOpen(store, key).bytes
     if (key.isExported || dryRun) return
 
@@ -136,7 +136,7 @@ export class IpnsKeys {
 
   remove(given: string, options: LongOptions): Promise<IpnsKeyInfo> {
     return this.#change(options, async (store, signal) => {
-      const key = findKey(await store.list({ signal }), given)
+      const key = findIpnsKey(await store.list({ signal }), given)
       await moveToTrash(store, key, { signal })
       await this.#deps.publicNames.announce(key.name, { signal })
 
@@ -173,7 +173,7 @@ export class IpnsKeys {
     return this.#change(options, async (store, signal) => {
       const label = labelOf(newLabel)
       const all = requireConclusive(await store.list({ signal }))
-      const { found, stored, secret } = await openLatest(store, findKey(all, given), { signal })
+      const { found, stored, secret } = await openLatest(store, findIpnsKey(all, given), { signal })
       const replaced = all.filter((other) => other.label === label && other.name !== stored.name)
       if (!force) requireFreeLabel(replaced, label)
 
@@ -190,7 +190,7 @@ export class IpnsKeys {
     const { publicNames, clock, needOnline } = this.#deps
     requireLifetime(lifetimeMs)
 
-    const listed = findKey(await this.#adminStore().list({ signal }), given)
+    const listed = findIpnsKey(await this.#adminStore().list({ signal }), given)
     const { name } = listed
     const values = valuesOfRef(this.#deps.reading, { ref, name }, { signal })
     const target = await firstPublic(this.#store(), values, { signal })

@@ -15,6 +15,7 @@ import { chunksOf, eachOf } from '../../../base/parallel.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { publicationKey, publicationTag } from '../../../content/pins/pin.ts'
+import type { Found } from '../../../content/records/types.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { acceptPartial, type Concluded, Inconclusive, requireConclusive } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
@@ -30,13 +31,21 @@ import { requireNoKeyAt } from '../ipns/targets.ts'
 import { findContaining } from './containing.ts'
 import { storedContents } from './contents.ts'
 import { pinForPublishing } from './pinning.ts'
-import { type Publication, publicationOf, publicationValues, recordPages } from './record.ts'
+import {
+  type Publication,
+  publicationOf,
+  publicationValues,
+  publishersMax,
+  publishersOf,
+  recordPages,
+} from './record.ts'
 import {
   type Answer,
   askedMax,
   type RecordState,
   recordStateOf,
   servingOf,
+  stateOf,
   unconfirmedOf,
   whyUnannounced,
 } from './reports.ts'
@@ -46,6 +55,9 @@ import { settlePollMs } from './settling.ts'
 
 /** Concurrent publications of one call. They share commits and signatures. */
 const writesAtATime = 32
+
+/** How long a name waits for the serving members to fetch its new content. */
+const servedWithinMs = 600_000
 
 interface Written {
   cid: CID
@@ -130,10 +142,11 @@ export class Publishing {
   }
 
   /**
-   * Pins and publishes a DAG of which an admin, or a key that may publish, has just supplied every block. They must be
-   * leased. It does not wait for the servers, so that it is cheap for many roots. Throws ROLE_REFUSED.
+   * Pins and publishes a DAG whose blocks the caller has supplied, or that are public already. They must be leased. It
+   * does not wait for the servers, so that it is cheap for many roots. Without a `publisher`, the publication is an
+   * admin's. Throws ROLE_REFUSED.
    */
-  async publishSupplied(cid: CID, request: PinRequestOptions, signal: AbortSignal): Promise<void> {
+  async publishSupplied(cid: CID, request: PinRequestOptions, signal: AbortSignal, publisher?: string): Promise<void> {
     const { ledger, members } = requireMember(this.#deps.needOnline().components)
     requireRight(ledger, members.self, 'publish')
 
@@ -141,16 +154,23 @@ export class Publishing {
     if (!isWhole) throw new NodeError('REQUEST_INVALID', `${cid} lacks blocks, so it cannot be published`)
 
     await pinContent(this.#deps.pinning(), cid, request, { dagBytes, tag: publicationTag, signal })
-    await this.#writeRecord(cid, cid.toString(), signal)
+    await this.#writeRecord(cid, cid.toString(), signal, publisher)
   }
 
   /** Returns the time since which the content is published. */
-  async #writeRecord(cid: CID, ref: string, signal: AbortSignal): Promise<number> {
+  async #writeRecord(cid: CID, ref: string, signal: AbortSignal, publisher?: string): Promise<number> {
     const { records, ledger } = this.#deps.needOnline().components
     const key = publicationKey(cid)
 
     const found = acceptPartial(await records.get(key, { signal }))
-    const value = publicationValues.encode({ cid, ref })
+    const earlier = publishersOf(found, ledger)
+    let publishers: string[] | undefined
+    if (publisher !== undefined) {
+      if (earlier === 'admin' || earlier.includes(publisher)) return publicationOf(found, ledger)!.sinceMs
+      if (earlier.length < publishersMax) publishers = [...earlier, publisher]
+    }
+
+    const value = publicationValues.encode({ cid, ref, publishers })
     const { siblings } = await records.put(key, value, { context: found.context, signal })
 
     return publicationOf({ ...found, siblings }, ledger)?.sinceMs ?? this.#deps.clock.nowMs()
@@ -161,15 +181,14 @@ export class Publishing {
 
   readonly unpublish: Peer['unpublish'] = (givenText, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
-      const { records, ledger } = requireMember(this.#deps.needOnline().components)
+      requireMember(this.#deps.needOnline().components)
       const advice = advise`'${commands.publishList()}' lists the published CIDs`
       const cid = parseCid(givenText.trim())
       if (!cid) throw new NodeError('REQUEST_INVALID', advise`'${givenText.slice(0, 80)}' is not a CID; ${advice}`)
 
       const ended = await this.end(cid, signal)
       const answers = ended ?? (await this.#reports.askAll({ cids: [cid], hasChanged: false, isUrgent: false }, signal))
-      const deps = { records, ledger, reading: this.#deps.reading, isPublished: this.isPublished.bind(this) }
-      const { root, unread } = await findContaining(deps, cid, answers, signal)
+      const { root, unread } = await this.#findContaining(cid, answers, signal)
 
       if (root) throw stillPublished(cid, root, { hasEnded: ended !== undefined })
       if (!ended) throw new NodeError('REF_NOT_FOUND', advise`${cid} is not published; ${advice}`)
@@ -184,15 +203,49 @@ export class Publishing {
     const { records } = requireMember(this.#deps.needOnline().components)
 
     const read = await records.get(publicationKey(cid), { signal })
-    const { key, siblings, context } = acceptPartial(read)
-    if (!siblings.some(({ value }) => value)) {
+    const found = acceptPartial(read)
+    if (!found.siblings.some(({ value }) => value)) {
       // If too few members answered, the record may still exist, and this throws instead.
       requireConclusive(read)
       return undefined
     }
 
-    await requireNoKeyAt(this.#deps.needOnline().components, cid, { signal })
-    const silent = await records.withdraw(key, context, { signal })
+    return await this.#withdraw(cid, found, signal)
+  }
+
+  /** Removes the publishers that `isLeaving` selects. The publication ends with the last one. Throws STILL_NAMED. */
+  async release(
+    cid: CID,
+    isLeaving: (publisher: string) => boolean,
+    signal: AbortSignal,
+  ): Promise<'absent' | 'ended' | 'kept'> {
+    const { records, ledger } = requireMember(this.#deps.needOnline().components)
+    const read = await records.get(publicationKey(cid), { signal })
+    const found = acceptPartial(read)
+    const earlier = publishersOf(found, ledger)
+    if (earlier === 'admin') return 'kept'
+
+    if (earlier.length === 0) {
+      requireConclusive(read)
+      return 'absent'
+    }
+
+    const publishers = earlier.filter((publisher) => !isLeaving(publisher))
+    if (publishers.length === 0) {
+      await this.#withdraw(cid, found, signal)
+      return 'ended'
+    }
+
+    const value = publicationValues.encode({ cid, ref: cid.toString(), publishers })
+    if (publishers.length < earlier.length) await records.put(found.key, value, { context: found.context, signal })
+    return 'kept'
+  }
+
+  async #withdraw(cid: CID, { key, context }: Found, signal: AbortSignal): Promise<Answer[]> {
+    const { components } = this.#deps.needOnline()
+    await requireNoKeyAt(components, cid, { signal })
+
+    const silent = await components.records.withdraw(key, context, { signal })
     const [answers = []] = await this.#reports.settle([cid], ['serving', 'fetching'], signal, silent)
     return answers
   }
@@ -202,6 +255,46 @@ export class Publishing {
     const { records, ledger } = requireMember(this.#deps.needOnline().components)
     const found = acceptPartial(await records.get(publicationKey(root), { signal }))
     return publicationOf(found, ledger) !== undefined
+  }
+
+  /** The root of a publication that has the block, if there is one. */
+  async publicationWith(cid: CID, signal: AbortSignal): Promise<CID | undefined> {
+    if (await this.isPublished(cid, signal)) return cid
+
+    const answers = await this.#reports.askAll({ cids: [cid], hasChanged: false, isUrgent: false }, signal)
+    return (await this.#findContaining(cid, answers, signal)).root
+  }
+
+  #findContaining(cid: CID, answers: readonly Answer[], signal: AbortSignal): ReturnType<typeof findContaining> {
+    const { records, ledger } = this.#deps.needOnline().components
+    const deps = { records, ledger, reading: this.#deps.reading, isPublished: this.isPublished.bind(this) }
+    return findContaining(deps, cid, answers, signal)
+  }
+
+  /**
+   * Waits until no serving member that answers is still fetching a publication. Throws UNSETTLED if that takes too long,
+   * or if every member that has tried has failed.
+   */
+  async awaitServed(root: CID, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps
+    const untilMs = clock.monotonicMs() + servedWithinMs
+
+    for (;;) {
+      const [answers = []] = await this.#reports.settle([root], ['starting', 'unknown', 'fetching'], signal)
+      const states = answers.map((answer) => stateOf(answer).kind)
+      const isFetching = states.includes('fetching')
+      if (isFetching && clock.monotonicMs() < untilMs) continue
+
+      const hasFailed = answers.some(
+        (answer) => answer.report.kind === 'listening' && stateOf(answer).kind === 'failing',
+      )
+      if (!isFetching && (states.includes('serving') || !hasFailed)) return
+
+      const why = servingOf(answers).note ?? 'a member is still fetching it'
+      throw new NodeError('UNSETTLED', `${root} is not served yet, so the name was not moved: ${why}`, {
+        retryable: true,
+      })
+    }
   }
 
   /** Asks the members whether one of them serves the block to the open network, and has announced it. */

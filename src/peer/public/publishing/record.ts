@@ -9,7 +9,7 @@ import { isPrivateBlock } from '../../../core/block.ts'
 import { type Concluded, joinReads, mapRead, pagesBelow } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Rights } from '../../../core/rights.ts'
-import { cid, map, message, text } from '../../../core/shapes.ts'
+import { cid, list, map, maybe, message, text } from '../../../core/shapes.ts'
 import { lastDateMs } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 
@@ -19,8 +19,16 @@ export interface Publication {
   sinceMs: number
 }
 
+/** With more publishers than this, a publication stays until an admin ends it. */
+export const publishersMax = 64
+
 export const publicationValues = message(
-  map('publication', { cid: cid('CID'), ref: text('REF', limits.refCharactersMax) }),
+  map('publication', {
+    cid: cid('CID'),
+    ref: text('REF', limits.refCharactersMax),
+    /** The deploy keys, or pin requests of theirs, that keep it published. Absent if an admin does. */
+    publishers: maybe(list('list of publishers', text('publisher', 64), publishersMax)),
+  }),
   { refuse: (what) => new NodeError('REQUEST_INVALID', `a publication has ${what}`) },
 )
 
@@ -28,20 +36,35 @@ export const publicationValues = message(
  * Undefined unless the record has a valid value by an admin. Receivers check the author too, but may have accepted the
  * write before they learned of a change of roles.
  */
-export function publicationOf({ key, siblings }: Found, rights: Pick<Rights, 'wasAdmin'>): Publication | undefined {
+export function publicationOf(found: Found, rights: Pick<Rights, 'wasAdmin'>): Publication | undefined {
+  for (const { cid, ref, sinceMs } of validValues(found, rights)) return { cid, ref, sinceMs }
+  return undefined
+}
+
+/** Who keeps the content published. The list is empty if nobody does. An admin prevails over concurrent writes. */
+export function publishersOf(found: Found, rights: Pick<Rights, 'wasAdmin'>): string[] | 'admin' {
+  const lists = Array.from(validValues(found, rights), ({ publishers }) => publishers)
+  if (!lists.every((list) => list !== undefined)) return 'admin'
+
+  const publishers = [...new Set(lists.flat())]
+  return publishers.length > publishersMax ? 'admin' : publishers
+}
+
+function* validValues(
+  { key, siblings }: Found,
+  rights: Pick<Rights, 'wasAdmin'>,
+): Generator<Publication & { publishers: readonly string[] | undefined }> {
   for (const { value, author, atMs } of siblings) {
     if (!value || !rights.wasAdmin(author, atMs)) continue
 
     try {
-      const { cid, ref } = publicationValues.decode(value)
-      const sinceMs = Math.min(atMs, lastDateMs)
-      if (publicationKey(cid) === key && !isPrivateBlock(cid)) return { cid, ref, sinceMs }
+      const decoded = publicationValues.decode(value)
+      const isValid = publicationKey(decoded.cid) === key && !isPrivateBlock(decoded.cid)
+      if (isValid) yield { ...decoded, sinceMs: Math.min(atMs, lastDateMs) }
     } catch {
       // An unreadable value publishes nothing.
     }
   }
-
-  return undefined
 }
 
 /** The records of all publications, including ended ones. The result is inconclusive if that of any page is. */

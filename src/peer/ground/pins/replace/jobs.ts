@@ -18,6 +18,8 @@ const replacement = row('replacement', {
   isOffloaded: flag,
   /** The caller used an access key, and so lacks an admin's rights. */
   isByKey: flag,
+  /** The ID of the caller's deploy key, whose publication ends with the old pin. */
+  deployKey: maybe(text('key', limits.recordKeyBytesMax)),
 })
 export type Replacement = TypeOf<typeof replacement>
 

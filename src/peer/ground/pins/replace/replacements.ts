@@ -41,6 +41,9 @@ export function replacedCidOf(replaces: string): CID {
 export class PinReplacements {
   readonly pending: Retries<Replacement>
   readonly #deps: SuccessorDeps
+  /** Called when nothing else keeps the old pin from ending. */
+  beforeEnd = async (_replacement: Replacement, _signal: AbortSignal | undefined): Promise<Obstacle | undefined> =>
+    undefined
 
   constructor(deps: SuccessorDeps) {
     this.#deps = deps
@@ -99,7 +102,15 @@ export class PinReplacements {
     }
 
     const isContained = await isKnownToContain(this.#deps, { successor, old, signal })
-    const replacement = { old: `${old}`, successor: result.cid, requests, isContained, isOffloaded: offload, isByKey }
+    const replacement = {
+      old: `${old}`,
+      successor: result.cid,
+      requests,
+      isContained,
+      isOffloaded: offload,
+      isByKey,
+      deployKey: options.deployment?.keyId,
+    }
 
     const wantedCopies = options.copies ?? Math.max(copies, this.#deps.pinning().copies)
     const obstacle = await waitBriefly(this.#deps, successor, { ...replacement, copies: wantedCopies, signal })
@@ -126,7 +137,8 @@ export class PinReplacements {
     const decision = decide(this.#deps, { ...replacement, old, successor })
     if (decision === 'wait') return lackOfCopies(successor)
 
-    const obstacle = await nameInTheWay(this.#deps, cid, options)
+    const obstacle =
+      (await nameInTheWay(this.#deps, cid, options)) ?? (await this.beforeEnd(replacement, options.signal))
     if (obstacle !== undefined) return obstacle
 
     await this.#passOn(replacement)
