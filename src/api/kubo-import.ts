@@ -4,11 +4,11 @@ import { count, flag, list, nullable, object, optional, type TypeOf, text, word 
 
 const leftBehind = object({
   kind: word(
-    ['incomplete', 'direct', 'elsewhere', 'expired', 'new', 'key', 'name'],
-    'a pin that Kubo cannot give whole, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, a pin made during the import, an IPNS key, or an IPNS name whose content is not served',
+    ['incomplete', 'unsupported', 'entry', 'direct', 'elsewhere', 'expired', 'new', 'key', 'name'],
+    'a pin that Kubo cannot give whole or that potluck cannot keep, an entry of the file tree, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, a pin made during the import, an IPNS key, or an IPNS name whose content is not served',
   ),
   cid: optional(text()),
-  label: optional(text("the pin's or the key's name in Kubo")),
+  label: optional(text("the pin's or the key's name in Kubo, or the entry's path")),
   why: text(),
 })
 export type LeftBehind = TypeOf<typeof leftBehind>
@@ -44,6 +44,7 @@ export const importKubo = operation({
   allows: 'manage',
   positional: positional<[url: string]>({ url: text("Kubo's RPC, such as http://127.0.0.1:5001") }),
   options: {
+    auth: optional(text("Kubo's login, as for its --api-auth: bearer:TOKEN or basic:USER:PASSWORD")),
     repo: optional(text("absolute path of Kubo's repository, from which the IPNS keys are read")),
     clusterState: optional(
       text("absolute path of the output of 'ipfs-cluster-service state export', for names, copies and expiry"),

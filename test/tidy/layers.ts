@@ -171,7 +171,7 @@ const components: Record<string, Component> = {
   public: inPeer(11, ['node:crypto']),
   devices: inPeer(11, ['node:net', 'node:os']),
   health: inPeer(12, [...disk, 'node:child_process', 'node:http', 'node:https', 'node:net', 'node:os']),
-  kubo: inPeer(12, [...disk, 'node:events', 'node:http', 'node:https', 'node:net', 'node:readline']),
+  kubo: inPeer(12, [...disk, 'node:events', 'node:http', 'node:https', 'node:net']),
   operations: inPeer(13, ['node:fs/promises', 'node:path']),
   http: {
     layer: 14,

@@ -10,6 +10,7 @@ import { oneLine } from '../output.ts'
 
 export const kuboFlags: [flag: string, explain: string][] = [
   ['--from-kubo <url>', 'instead of files, copy the pins and the file tree of the Kubo whose RPC is at this URL'],
+  ['--auth <secret>', "with --from-kubo: Kubo's login, as bearer:TOKEN or basic:USER:PASSWORD"],
   ['--repo <dir>', "with --from-kubo: also move the IPNS keys in Kubo's repository, such as ~/.ipfs"],
   ['--cluster-state <file>', "with --from-kubo: take names, copies and expiry from IPFS Cluster's state export"],
   ['--publish', 'with --from-kubo: publish every pin'],
@@ -19,6 +20,7 @@ export const kuboFlags: [flag: string, explain: string][] = [
 ]
 
 type KuboFlags = {
+  auth?: string
   repo?: string
   clusterState?: string
   publish?: true
@@ -27,15 +29,16 @@ type KuboFlags = {
   dryRun?: true
 }
 
-/** Throws IMPORT_INCOMPLETE after the report, if Kubo could not give a pin whole. */
+/** Throws IMPORT_INCOMPLETE after the report, if a pin or an entry of the file tree could not be copied. */
 export async function importKubo(context: Context, url: string, flags: KuboFlags): Promise<void> {
   const { output, signal } = context
-  const { publish, yes, dryRun } = flags
+  const { auth, publish, yes, dryRun } = flags
   const repo = flags.repo === undefined ? undefined : resolve(expandPath(flags.repo))
   const clusterState = flags.clusterState === undefined ? undefined : resolve(expandPath(flags.clusterState))
 
   await using peer = await context.runningPeer()
   const options = {
+    auth,
     repo,
     clusterState,
     publish,
@@ -48,9 +51,12 @@ export async function importKubo(context: Context, url: string, flags: KuboFlags
   const imported = await peer.importKubo(url, options)
   await output.result(imported, reportOf(imported, flags).join('\n'))
 
-  const incompleteCount = imported.left.filter(({ kind }) => kind === 'incomplete').length
-  if (incompleteCount > 0)
-    throw new NodeError('IMPORT_INCOMPLETE', `${counted(incompleteCount, 'pin')} could not be read whole from Kubo`)
+  const failedCount = imported.left.filter(({ kind }) => ['incomplete', 'unsupported', 'entry'].includes(kind)).length
+  if (failedCount > 0)
+    throw new NodeError(
+      'IMPORT_INCOMPLETE',
+      `${counted(failedCount, 'pin or file', 'pins or files')} could not be copied from Kubo`,
+    )
 }
 
 function reportOf(imported: KuboImported, { dryRun: isDryRun, private: isPrivate }: KuboFlags): string[] {
@@ -79,6 +85,8 @@ function reportOf(imported: KuboImported, { dryRun: isDryRun, private: isPrivate
 
 const kindTexts: Record<LeftBehind['kind'], string> = {
   incomplete: 'the incomplete pin',
+  unsupported: 'the unsupported pin',
+  entry: "the file tree's entry",
   direct: 'the direct pin',
   elsewhere: "IPFS Cluster's pin",
   expired: 'the expired pin',
@@ -97,9 +105,12 @@ function verdictOf({ complete, left, lackingCopies, unserved }: KuboImported): s
 
   const keyCount = left.filter(({ kind }) => kind === 'key').length
   const nameCount = left.filter(({ kind }) => kind === 'name').length
-  const pinCount = left.filter(({ kind }) => kind !== 'expired').length - keyCount - nameCount
+  const entryCount = left.filter(({ kind }) => kind === 'entry').length
+  const pinCount = left.filter(({ kind }) => kind !== 'expired').length - keyCount - nameCount - entryCount
   const reasons: string[] = []
   if (pinCount > 0) reasons.push(`${counted(pinCount, 'pin has', 'pins have')} not moved`)
+  if (entryCount > 0)
+    reasons.push(`${counted(entryCount, 'entry of the file tree has', 'entries of the file tree have')} not moved`)
   if (keyCount > 0) reasons.push(`${counted(keyCount, 'IPNS key has', 'IPNS keys have')} not moved`)
   if (nameCount > 0) reasons.push(`${counted(nameCount, 'IPNS name')} would stop working`)
   if (unserved > 0) reasons.push(`${counted(unserved, 'pin is', 'pins are')} not served to IPFS`)

@@ -35,7 +35,7 @@ export interface RpcDeps
   peer: RpcPeer
   operations: Operations
   replacements: Pick<PinReplacements, 'beforeEnd' | 'around'>
-  ipnsKeys: Pick<IpnsKeys, 'create' | 'rename'>
+  ipnsKeys: Pick<IpnsKeys, 'create' | 'import' | 'rename'>
   publishing: Pick<
     Publishing,
     'publishSupplied' | 'isPublished' | 'end' | 'release' | 'publicationWith' | 'awaitServed'

@@ -35,7 +35,7 @@ export function rootTextOf(path: string): string {
 }
 
 /** Also takes what only Kubo accepts: the prefix `/ipld/`, and a CID in any base. Throws REF_INVALID. */
-function parsePath(path: string): Ref {
+export function parsePath(path: string): Ref {
   const bare = path.replace(namespace, '')
   const rootText = rootTextOf(path)
   const base = Object.values(bases).find(({ prefix }) => rootText.startsWith(prefix))

@@ -1,11 +1,14 @@
 // What an import from Kubo copies, skips and reports, and how it reads IPFS Cluster's state.
 import assert from 'node:assert/strict'
+import { mkdtempDisposable, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { Block, codecs } from '../../../src/core/block.ts'
-import { parseRpcUrl } from '../../../src/peer/kubo/import/client.ts'
-import { clusterPinIn } from '../../../src/peer/kubo/import/cluster-state.ts'
-import { planImport } from '../../../src/peer/kubo/import/plan.ts'
+import { authorizationOf, parseRpcUrl } from '../../../src/peer/kubo/import/client.ts'
+import { clusterPinIn, readClusterState } from '../../../src/peer/kubo/import/cluster-state.ts'
+import { notesOnClusterPins, planImport } from '../../../src/peer/kubo/import/plan.ts'
 
 const seeded = { seed: Number(process.env.POTLUCK_TEST_SEED ?? 1) }
 const nowMs = Date.parse('2027-01-01')
@@ -75,7 +78,7 @@ test('an existing pin is made again if it is kept less well than Kubo kept it', 
 })
 
 test("a line of IPFS Cluster's state gives a name, copies and an expiry", () => {
-  const read = (fields) => clusterPinIn(JSON.stringify({ cid, ...fields }))
+  const read = (fields) => clusterPinIn(JSON.stringify({ cid, ...fields }), 1)
   const defaults = { name: '', replication_factor_min: 0, replication_factor_max: 0, expire_at: '0001-01-01T00:00:00Z' }
 
   assert.deepEqual(read(defaults), { cid, label: undefined, copies: undefined, expiresMs: undefined })
@@ -84,8 +87,56 @@ test("a line of IPFS Cluster's state gives a name, copies and an expiry", () => 
     { cid, label: 'a', copies: 3, expiresMs: nowMs },
   )
   assert.equal(read({ cid: { '/': cid }, replication_factor_max: -1 }).copies, 'everywhere')
-  for (const line of ['', 'null', '[]', '{"cid":"none"}', `{"cid":"${cid}","expire_at":"soon"}`])
-    assert.equal(clusterPinIn(line), undefined, line)
+  assert.equal(read({ replication_factor_max: '3' }).copies, 3)
+  assert.equal(read({ expire_at: '0001-01-01 00:00:00Z' }).expiresMs, undefined)
+  assert.equal(read({ expire_at: '2027-01-01 00:00:00.123456789Z' }).expiresMs, nowMs + 123)
+
+  for (const line of ['', 'null', '[]', '{', '{"cid":"none"}'])
+    assert.throws(() => clusterPinIn(line, 7), /line 7/, line)
+  for (const expire_at of ['soon', '01/02/2030', '2030-01-02T00:00:00', '2030-02-31T00:00:00Z', 1893456000])
+    assert.throws(() => read({ expire_at }), /expire_at/)
+  for (const replication_factor_max of [2.5, '2,0', -2, true])
+    assert.throws(() => read({ replication_factor_max }), /whole number/)
+})
+
+test("what IPFS Cluster's pins lose is reported, and a sharded pin is not expected on another node", () => {
+  const fields = { cid, type: 'meta-pin', metadata: { a: '1' }, name: 'x'.repeat(256), replication_factor_max: 17 }
+  const clusterPins = [clusterPinIn(JSON.stringify(fields), 1)]
+  assert.match(notesOnClusterPins(clusterPins).join(), /metadata.*cut.*lowered/)
+
+  const { left } = planImport({ pins: [], directPins: [], clusterPins, existing: new Map(), nowMs })
+  assert.deepEqual(
+    left.map(({ kind }) => kind),
+    ['unsupported'],
+  )
+})
+
+test('a state file is read in UTF-8 and UTF-16, and no label is garbled', async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-test-'))
+  const read = async (text, encoding) => {
+    await writeFile(join(directory.path, 'state'), text, encoding)
+    return await readClusterState(join(directory.path, 'state'), {})
+  }
+  const line = `${JSON.stringify({ cid, name: 'café' })}\r\n`
+
+  for (const encoding of ['utf8', 'utf16le']) assert.equal((await read(`\ufeff${line}`, encoding))[0].label, 'café')
+  await assert.rejects(read(line, 'latin1'), /not in UTF-8/)
+  await assert.rejects(read(JSON.stringify({ cid }, null, 2), 'utf8'), /indented/)
+})
+
+test("a login has the forms of Kubo's --api-auth, and an error does not quote it", () => {
+  const given = ['token', 'bearer:a:b', 'basic:user:pass', 'basic:dXNlcjpwYXNz']
+  assert.deepEqual(given.map(authorizationOf), [
+    'Bearer token',
+    'Bearer a:b',
+    'Basic dXNlcjpwYXNz',
+    'Basic dXNlcjpwYXNz',
+  ])
+  for (const wrong of ['', 'bearer:', 'sec\nret'])
+    assert.throws(
+      () => authorizationOf(wrong),
+      ({ code, message }) => code === 'REQUEST_INVALID' && !/sec/.test(message),
+    )
 })
 
 test("Kubo's address is a URL or a multiaddr, and an error does not quote a password", () => {

@@ -6,9 +6,9 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { buffer, text } from 'node:stream/consumers'
 import { describe, test } from 'node:test'
-import { CID } from 'multiformats/cid'
-import { carOf } from '../../../src/content/files/read/car.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
+import { parseIpnsName } from '../../../src/core/ipns-name.ts'
+import { partsOf } from '../../../src/interfaces/library/open.ts'
 import { addText, homesFor, open } from '../../network/open/homes.ts'
 import { startKubo, withoutKubo } from '../../network/open/kubo.ts'
 import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
@@ -18,23 +18,32 @@ import { listAt, servedBy, serving, strangerAt } from '../public/publishing/stra
 const labelsOf = async (peer) => (await Array.fromAsync(peer.pinList(), ({ label }) => label)).filter(Boolean).sort()
 const kindsOf = ({ left }) => left.map(({ kind }) => kind).sort()
 
+const emptyDirectory = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
+
 /** A new Kubo has pinned the empty directory. */
 async function emptyKubo() {
   const kubo = await startKubo()
-  await kubo.run('pin', 'rm', 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn')
+  await kubo.run('pin', 'rm', emptyDirectory)
   return kubo
 }
 
 const unknownCommand = Symbol('404')
+const forbidden = Symbol('403')
 
-/** Passes requests on to Kubo. `change` gets each command with its argument and answer, and returns the answer. */
+/** Passes requests on to Kubo. `change` gets each command with its argument, answer and headers, and returns the answer. */
 async function proxyTo(t, kubo, change) {
   const server = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url, kubo.url)
     const answer = await fetch(kubo.url + request.url, { method: 'POST' })
-    const body = await change(pathname.slice('/api/v0/'.length), searchParams.get('arg'), await buffer(answer.body))
+    const body = await change(
+      pathname.slice('/api/v0/'.length),
+      searchParams.get('arg'),
+      await buffer(answer.body),
+      request.headers,
+    )
 
     if (body === unknownCommand) response.writeHead(404).end()
+    else if (body === forbidden) response.writeHead(403).end()
     else if (body) response.writeHead(answer.status).end(body)
     else response.destroy()
   }).listen(0, '127.0.0.1')
@@ -165,22 +174,73 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     const [good, garbled, cut] = [await kubo.add('good'), await kubo.add('garbled'), await kubo.add('cut')]
 
     const faulty = await proxyTo(t, kubo, async (command, cid, body) => {
-      if (command !== 'dag/export') return body
+      if (command !== 'block/get') return body
       if (cid === garbled) return Buffer.concat([body.subarray(0, -3), Buffer.from('xyz')])
-      if (cid !== tree) return body
-
-      const rootBytes = await buffer((await fetch(`${kubo.url}/api/v0/block/get?arg=${tree}`, { method: 'POST' })).body)
-      return await buffer(carOf([CID.parse(tree)], [Block.verify(CID.parse(tree), rootBytes)]))
+      return cid === ownCid ? unknownCommand : body
     })
     const { left } = await peer.importKubo(faulty, { publish: true })
-    assert.deepEqual(left.flatMap(({ cid }) => cid ?? []).sort(), [garbled, tree].sort())
-    assert.deepEqual((await listAt({ peer })).map(({ cid }) => cid).sort(), [good, cut].sort())
+    assert.deepEqual(left.flatMap(({ cid }) => cid ?? []).sort(), [garbled, ownCid].sort())
+    assert.deepEqual((await listAt({ peer })).map(({ cid }) => cid).sort(), [good, cut, emptyDirectory].sort())
 
     const dying = await proxyTo(t, kubo, (command, cid, body) =>
-      command === 'dag/export' && cid === tree ? undefined : body,
+      command === 'block/get' && cid === tree ? undefined : body,
     )
     await assert.rejects(peer.importKubo(dying), { code: 'KUBO_UNREACHED' })
     assert.deepEqual((await peer.importKubo(kubo.url)).copied, 1)
+  })
+
+  test('an odd key, pin or entry stays behind alone, under a true description', async (t) => {
+    await using kubo = await emptyKubo()
+    const { start, path } = await homesFor(t)
+    await writeFile(path('key'), Buffer.concat([Buffer.of(8, 2, 18, 32), Buffer.alloc(32, 1)]))
+    await writeFile(path('block'), 'a block')
+    await kubo.add('sound', '--pin-name', 'sound')
+    for (const flags of [['--mhlen=20'], ['--mhtype=sha1'], ['--mhtype=sha3-224']])
+      await kubo.run('block', 'put', '--pin', ...flags, path('block'))
+
+    const film = await kubo.add(bytesOf(MiB, 3), '--pin=false')
+    await kubo.run('files', 'mkdir', '-p', '/mixed/lazy')
+    await kubo.run('files', 'cp', `/ipfs/${await kubo.add('my notes', '--pin=false')}`, '/mixed/notes')
+    for (const to of ['/mixed/film', '/mixed/lazy/one', '/mixed/lazy/two'])
+      await kubo.run('files', 'cp', `/ipfs/${film}`, to)
+    await kubo.run('block', 'rm', (await kubo.run('refs', film)).split('\n')[1])
+
+    const secp256k1 = { Name: 'wallet', Id: '16Uiu2HAm4Ms862Gnqafssgvik4JJ1LuqWMcKNipq4nm2UaoLRbeP' }
+    const asked = new Set()
+    const url = await proxyTo(t, kubo, (command, _, body) => {
+      asked.add(command)
+      return command === 'key/list' ? JSON.stringify({ Keys: [secp256k1, ...JSON.parse(body).Keys] }) : body
+    })
+
+    const peer = await start('a', open)
+    const { left, keys, complete } = await peer.importKubo(url, { repo: kubo.repo })
+    assert.deepEqual(left.map(({ kind, label = '' }) => `${kind} ${label}`).sort(), [
+      ...['entry /mixed/film', 'entry /mixed/lazy', 'key wallet'],
+      ...['unsupported ', 'unsupported ', 'unsupported '],
+    ])
+    assert.doesNotMatch(JSON.stringify(left), /damaged|not match/)
+    assert.deepEqual([keys.length, complete, await text(peer.cat('sound'))], [1, false, 'sound'])
+    assert.deepEqual(await Array.fromAsync(peer.ls('kubo-files/mixed'), ({ name }) => name), ['notes'])
+    // Its memory in Kubo grows with the square of a DAG's depth.
+    assert.equal(asked.has('dag/export'), false)
+  })
+
+  test('a login is sent with every call, and a record arrives exactly, even after the steps of a query', async (t) => {
+    await using kubo = await emptyKubo()
+    const site = await kubo.add('a site')
+    const sequence = 2n ** 53n + 1n
+    await kubo.run('name', 'publish', '--allow-offline', '--ttl=7s', `--sequence=${sequence}`, site)
+
+    const url = await proxyTo(t, kubo, (command, _, body, { authorization }) => {
+      if (authorization !== 'Bearer token' || command === 'name/get') return forbidden
+      return command === 'routing/get' ? `{"Extra":"no route","Type":3}\n${body}` : body
+    })
+    const peer = await (await homesFor(t)).start('a', open)
+    await assert.rejects(peer.importKubo(url), { code: 'KUBO_UNREACHED', message: /auth/ })
+
+    const { keys, complete } = await peer.importKubo(url, { auth: 'bearer:token', repo: kubo.repo })
+    const record = await partsOf(peer).local.rpc.deps.needOnline().components.ipns.resolve(parseIpnsName(keys[0].name))
+    assert.deepEqual([record.value, record.sequence, record.ttlMs, complete], [`/ipfs/${site}`, sequence, 7_000, true])
   })
 
   test('Kubo stays needed for a name whose content is no pin, and for a pin made meanwhile', async (t) => {
@@ -205,7 +265,7 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     await kubo.run('pin', 'add', loose, part)
     let late = ''
     const busy = await proxyTo(t, kubo, async (command, cid, body) => {
-      if (command === 'dag/export' && cid === loose) late = await kubo.add('late')
+      if (command === 'block/get' && cid === loose) late = await kubo.add('late')
       return body
     })
     assert.deepEqual(outcomeOf(await peer.importKubo(busy, request)), [[`new ${late}`], false])

@@ -1,13 +1,21 @@
 // Reads from the RPC of a running Kubo. Every call is made with `offline`, so that Kubo fetches and stores nothing.
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { Agent as SecureAgent } from 'node:https'
+import type { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { socketSettings } from '../../../base/outgoing.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
+import { CoreError } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
 import { NodeError } from '../../home/errors.ts'
 import { importLimits } from './limits.ts'
 
 type Query = Record<string, string | readonly string[]>
+
+/** The import works without these, so a login that may not call them does not end it. */
+const optionalCommands = new Set(['name/get', 'routing/get', 'repo/stat', 'refs', 'refs/local'])
 
 /** An address as Kubo's own configuration has it, such as `/ip4/127.0.0.1/tcp/5001`. */
 const multiaddr = /^\/(ip4|ip6|dns[46]?)\/([^/]+)\/tcp\/(\d+)(?:\/http)?$/
@@ -22,6 +30,19 @@ export function parseRpcUrl(text: string): URL {
   throw new NodeError('REQUEST_INVALID', "give the URL of Kubo's RPC, such as http://127.0.0.1:5001")
 }
 
+/**
+ * The header for a login in the form of Kubo's `--api-auth`: `bearer:TOKEN`, `basic:USER:PASSWORD`, `basic:BASE64`, or
+ * a bare token. Throws REQUEST_INVALID, without quoting the secret.
+ */
+export function authorizationOf(secret: string): string {
+  const [, scheme = 'bearer', value = ''] = /^(?:(bearer|basic):)?(.*)$/is.exec(secret.trim())!
+  const isBasic = scheme.toLowerCase() === 'basic'
+  const credentials = isBasic && value.includes(':') ? Buffer.from(value).toString('base64') : value
+
+  if (/^[\x20-\x7e]+$/.test(credentials)) return `${isBasic ? 'Basic' : 'Bearer'} ${credentials}`
+  throw new NodeError('REQUEST_INVALID', advise`${option('auth')} takes bearer:TOKEN or basic:USER:PASSWORD`)
+}
+
 /** Kubo has answered, with an error. */
 export function isRefusal(error: unknown): boolean {
   return codeOf(error) === 'KUBO_REFUSED'
@@ -31,10 +52,13 @@ export function isRefusal(error: unknown): boolean {
 export class KuboClient implements Disposable {
   readonly url: URL
   readonly #agent: Agent
+  readonly #headers: Record<string, string>
 
-  constructor(url: URL) {
-    const options = { ...socketSettings(), keepAlive: true }
+  /** `auth` is as for `authorizationOf`. */
+  constructor(url: URL, auth?: string) {
+    const options = { ...socketSettings(), keepAlive: true, maxSockets: importLimits.connectionsMax }
     this.url = url
+    this.#headers = auth === undefined ? {} : { authorization: authorizationOf(auth) }
     this.#agent = url.protocol === 'https:' ? new SecureAgent(options) : new Agent(options)
   }
 
@@ -42,11 +66,11 @@ export class KuboClient implements Disposable {
     const response = await this.#send(command, query, signal)
 
     try {
-      if (response.statusCode !== 200) throw await this.#failureOf(response)
+      if (response.statusCode !== 200) throw await this.#failureOf(command, response)
       yield* response
     } catch (error) {
       signal?.throwIfAborted()
-      throw error instanceof NodeError ? error : this.#unreached(error)
+      throw error instanceof NodeError ? error : this.#broken(error)
     } finally {
       // A response that was read to its end leaves its connection open for the next call.
       response.destroy()
@@ -79,6 +103,13 @@ export class KuboClient implements Disposable {
     return this.#readAll(this.bytes(command, query, options))
   }
 
+  /** The bytes are not verified. Throws BLOCK_TOO_LARGE too. */
+  block(cid: CID, options: Abortable): Promise<Uint8Array> {
+    const tooLarge = (): Error =>
+      new CoreError('BLOCK_TOO_LARGE', `its block ${cid} has over ${limits.blockBytesMax} bytes`)
+    return this.#readAll(this.bytes('block/get', { arg: cid.toString() }, options), limits.blockBytesMax, tooLarge)
+  }
+
   [Symbol.dispose](): void {
     this.#agent.destroy()
   }
@@ -92,7 +123,13 @@ export class KuboClient implements Disposable {
 
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>()
     let response: IncomingMessage | undefined
-    const options = { method: 'POST', agent: this.#agent, timeout: importLimits.silenceMs, signal }
+    const options = {
+      method: 'POST',
+      agent: this.#agent,
+      headers: this.#headers,
+      timeout: importLimits.silenceMs,
+      signal,
+    }
     const sent = request(url, options, (answer) => {
       response = answer
       resolve(answer)
@@ -107,27 +144,35 @@ export class KuboClient implements Disposable {
 
     return await promise.catch((error: unknown) => {
       signal?.throwIfAborted()
-      throw this.#unreached(error)
+      throw this.#broken(error)
     })
   }
 
-  async #failureOf(response: IncomingMessage): Promise<NodeError> {
+  async #failureOf(command: string, response: IncomingMessage): Promise<NodeError> {
     const { statusCode } = response
-    if (statusCode === 401 || statusCode === 403)
-      return this.#unreached('it refuses access; a login goes into the URL, as in http://USER:PASSWORD@HOST:5001')
+    if (statusCode === 401 || statusCode === 403) {
+      if (optionalCommands.has(command)) return refusal(`this login may not call ${command}`)
+
+      const advice = advise`give a login that may call it with ${option('auth')}, as bearer:TOKEN or basic:USER:PASSWORD`
+      return this.#unreached(advise`it refuses access to ${command}; ${advice}`)
+    }
     if (statusCode === 404) return refusal('it does not know a command that potluck needs')
 
     const { Message: message } = this.#parse(Buffer.from(await this.#readAll(response)).toString())
     return typeof message === 'string' ? refusal(message) : this.#notKubo()
   }
 
-  async #readAll(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  async #readAll(
+    pieces: AsyncIterable<Uint8Array>,
+    bytesMax: number = importLimits.answerBytesMax,
+    tooLarge = (): Error => this.#notKubo(),
+  ): Promise<Uint8Array> {
     const all: Uint8Array[] = []
     let sizeBytes = 0
 
     for await (const piece of pieces) {
       sizeBytes += piece.byteLength
-      if (sizeBytes > importLimits.answerBytesMax) throw this.#notKubo()
+      if (sizeBytes > bytesMax) throw tooLarge()
       all.push(piece)
     }
     return Buffer.concat(all)
@@ -147,9 +192,12 @@ export class KuboClient implements Disposable {
     return this.#unreached("its answer is not that of Kubo's RPC, which is usually at port 5001")
   }
 
-  #unreached(cause: unknown): NodeError {
-    const why = typeof cause === 'string' ? cause : `${sentenceOf(cause)}; is 'ipfs daemon' running?`
-    return new NodeError('KUBO_UNREACHED', `cannot read from Kubo at ${this.url.origin}: ${why}`, { cause })
+  #broken(cause: unknown): NodeError {
+    return this.#unreached(`${sentenceOf(cause)}; is 'ipfs daemon' running?`, cause)
+  }
+
+  #unreached(why: Sentence, cause?: unknown): NodeError {
+    return new NodeError('KUBO_UNREACHED', advise`cannot read from Kubo at ${this.url.origin}: ${why}`, { cause })
   }
 }
 

@@ -6,7 +6,7 @@ import { option } from '../../../advice/option.ts'
 import type { KuboImported, KuboImportOptions, LeftBehind } from '../../../api/kubo-import.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { codeOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { FingerprintSet, seededHash } from '../../../content/store/mark-sets.ts'
@@ -20,24 +20,19 @@ import type { RpcDeps } from '../deps.ts'
 import { KuboClient, parseRpcUrl } from './client.ts'
 import { readClusterState } from './cluster-state.ts'
 import { PinCopier } from './copy-pin.ts'
-import { countOtherBlocks, inventoryOf } from './inventory.ts'
+import { faultOf } from './dag-reader.ts'
+import { countOtherBlocks, inventoryOf, leftPin } from './inventory.ts'
 import { moveKeys, strandedNames } from './keys.ts'
 import { importLimits } from './limits.ts'
-import { addedSince, type ExistingPin, leftPin, type Plan, planImport, type WantedPin } from './plan.ts'
+import { addedSince, type ExistingPin, notesOnClusterPins, type Plan, planImport, type WantedPin } from './plan.ts'
 import { openRepo } from './repo.ts'
 import { type Swarm, swarmOf } from './swarm.ts'
 
 export interface ImportDeps
-  extends Pick<RpcDeps, 'store' | 'linksOf' | 'pinning' | 'publishing' | 'needOnline' | 'clock'>,
+  extends Pick<RpcDeps, 'store' | 'linksOf' | 'pinning' | 'publishing' | 'needOnline' | 'ipnsKeys' | 'clock'>,
     Pick<Peer, 'ipns' | 'wait' | 'publishList'> {}
 
 type Options = KuboImportOptions & { signal: AbortSignal }
-
-/** The errors that concern one pin. Any other, such as a full disk, ends the import. */
-const faultsOfOnePin = new Set<string | undefined>([
-  ...['KUBO_REFUSED', 'CAR_INVALID', 'CAR_TRUNCATED', 'MISMATCH', 'HASH_UNSUPPORTED', 'BLOCK_TOO_LARGE'],
-  ...['CODEC_UNSUPPORTED', 'DAG_INVALID', 'DAG_TOO_LARGE', 'REQUEST_INVALID'],
-])
 
 /** Throws NO_PEER, KUBO_UNREACHED, CONFIRMATION_NEEDED, ROLE_REFUSED and REQUEST_INVALID. */
 export async function importFromKubo(deps: ImportDeps, url: string, options: Options): Promise<KuboImported> {
@@ -49,7 +44,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   if (options.private && isPublic) throw contradiction({ isAlone })
 
   // Read and check all input before anything is stored.
-  using kubo = new KuboClient(parseRpcUrl(url))
+  using kubo = new KuboClient(parseRpcUrl(url), options.auth)
   const clusterPins = options.clusterState === undefined ? [] : await readClusterState(options.clusterState, { signal })
   const inventory = await inventoryOf(kubo, { signal })
   const { peerId, addresses } = inventory
@@ -67,7 +62,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
 
   // The content comes before the keys, so that a name never points to what is not here yet.
   const copying = await copyPins(deps, kubo, dryRun ? [] : plan.toCopy, { ...options, publishes })
-  const keys = await moveKeys({ kubo, repo, ipns: deps.ipns, signer: host.signer }, inventory.keys, { dryRun, signal })
+  const keys = await moveKeys({ ...deps, kubo, repo, signer: host.signer }, inventory.keys, { dryRun, signal })
 
   const kept = [...plan.present, ...copying.copied]
   const notRead = [...plan.present, ...(dryRun ? plan.toCopy : [])].map(({ cid }) => cid)
@@ -79,7 +74,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   const stranded = strandedNames(keys.moved, { isPublic: !options.private, hasContent })
   const added = dryRun ? [] : addedSince(inventory, await inventoryOf(kubo, { signal }))
 
-  const left = [...copying.incomplete, ...plan.left, ...added, ...keys.left, ...stranded]
+  const left = [...copying.left, ...inventory.left, ...plan.left, ...added, ...keys.left, ...stranded]
   const lackingCopies = dryRun ? 0 : await countLackingCopies(deps, kept, options)
   // A peer of the open network serves all its pins.
   const needsServers = !dryRun && !isAlone && !options.private
@@ -96,7 +91,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
     ...(unpinnedBlocks !== undefined && { unpinnedBlocks }),
     lackingCopies,
     unserved,
-    notes: [...notesOn({ swarm, hasExpiry, publishes }), ...notes],
+    notes: [...notesOn({ swarm, hasExpiry, publishes }), ...notesOnClusterPins(clusterPins), ...notes],
     complete: !dryRun && lackingCopies === 0 && unserved === 0 && left.every(({ kind }) => kind === 'expired'),
   }
 }
@@ -174,7 +169,7 @@ async function withUnpublished({ publishing }: ImportDeps, plan: Plan, signal: A
 
 interface Copying {
   copied: WantedPin[]
-  incomplete: LeftBehind[]
+  left: LeftBehind[]
   /** The multihashes of the blocks that were read. */
   blocks: FingerprintSet
   bytes: number
@@ -186,7 +181,7 @@ async function copyPins(
   pins: readonly WantedPin[],
   { publishes, signal, onProgress }: Options & { publishes: boolean },
 ): Promise<Copying> {
-  const copying: Copying = { copied: [], incomplete: [], blocks: new FingerprintSet(seededHash(0)), bytes: 0 }
+  const copying: Copying = { copied: [], left: [], blocks: new FingerprintSet(seededHash(0)), bytes: 0 }
 
   const onBlock = ({ cid, bytes }: Block): void => {
     copying.blocks.add(cid.multihash.bytes)
@@ -206,10 +201,12 @@ async function copyPins(
     if (failure) return
 
     try {
-      await copier.copy(pin, { publishes, signal })
-      copying.copied.push(pin)
+      const { copied, left } = await copier.copy(pin, { publishes, signal })
+      copying.copied.push(copied)
+      for (const entry of left) copying.left.push(entry)
     } catch (error) {
-      if (faultsOfOnePin.has(codeOf(error))) copying.incomplete.push(leftPin('incomplete', pin, sentenceOf(error)))
+      const fault = faultOf(error)
+      if (fault) copying.left.push(leftPin(fault.kind, pin, fault.why))
       else failure ??= { error }
     }
   })

@@ -10,6 +10,8 @@ import { targetOf } from '../../../content/records/name-targets.ts'
 import { formatIpnsName, parseIpnsName } from '../../../core/ipns-name.ts'
 import { verifyIpnsRecord } from '../../../core/ipns-record.ts'
 import type { Signer } from '../../../core/ports.ts'
+import type { RpcDeps } from '../deps.ts'
+import { parsePath } from '../paths.ts'
 import { isRefusal, type KuboClient } from './client.ts'
 import type { KuboKey } from './inventory.ts'
 import type { KuboRepo } from './repo.ts'
@@ -17,7 +19,8 @@ import type { KuboRepo } from './repo.ts'
 interface KeysDeps {
   kubo: KuboClient
   repo: KuboRepo | undefined
-  ipns: Pick<Peer['ipns'], 'import' | 'list'>
+  ipns: Pick<Peer['ipns'], 'list'>
+  ipnsKeys: RpcDeps['ipnsKeys']
   signer: Pick<Signer, 'verify'>
 }
 
@@ -29,7 +32,7 @@ export interface KeysOutcome {
 /** What a name points to in Kubo. The other fields are known only from its record. */
 interface LastValue {
   value: string
-  sequence?: number
+  sequence?: bigint
   ttlMs?: number | undefined
 }
 
@@ -39,6 +42,8 @@ const noValuePattern = /could not resolve name|routing: not found|record is expi
 const nameForSelf = 'kubo-self'
 /** A new Kubo points `self` at this. */
 const emptyDirectory = CID.parse('QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn').toV1()
+/** The type of the query event that has the record. */
+const valueEvent = 5
 const noRecord = 'Kubo has no valid record of this name, so it has no value until you publish one'
 
 /** With `dryRun`, `moved` has the keys that would move. */
@@ -47,7 +52,7 @@ export async function moveKeys(
   keys: readonly KuboKey[],
   { dryRun, signal }: Abortable & { dryRun: boolean },
 ): Promise<KeysOutcome> {
-  const { repo, ipns } = deps
+  const { repo, ipns, ipnsKeys } = deps
   const outcome: KeysOutcome = { moved: [], left: [] }
   const existing = await Array.fromAsync(ipns.list({ signal }))
 
@@ -68,7 +73,7 @@ export async function moveKeys(
 
       let moved: MovedKey & { sequence?: number | null } = sameKey ?? { key, name, value: null }
       if (secret && dryRun) moved = { key, name, value: last?.value ?? null }
-      else if (secret) moved = await ipns.import(key, secret, { ...last, signal })
+      else if (secret) moved = await ipnsKeys.import(key, secret, { ...last, signal })
 
       if (last && isBehind(moved, last)) {
         const why = `Kubo resolves it to ${last.value}, but its value in potluck is ${moved.value ?? 'missing'}`
@@ -121,19 +126,19 @@ function isBehind({ value, sequence }: { value: string | null; sequence?: number
   if (value === last.value) return false
   if (value === null || last.sequence === undefined) return true
 
-  return (sequence ?? 0) <= last.sequence
+  return (sequence ?? 0) <= Number(last.sequence)
 }
 
 /** Undefined if the name was never published, or its record has expired. Throws if Kubo does not say which it is. */
 async function lastValue({ kubo, signer }: KeysDeps, name: string, options: Abortable): Promise<LastValue | undefined> {
   const bytes = await recordBytes(kubo, name, options)
   const record = bytes && (await verifyIpnsRecord(bytes, parseIpnsName(name), { signer, nowMs: 0 }))
-  if (record) return { value: record.value, sequence: Number(record.sequence), ttlMs: record.ttlMs }
+  if (record) return { value: usualPathOf(record.value), sequence: record.sequence, ttlMs: record.ttlMs }
 
   // An old Kubo, or one that runs offline, gives out no records, but still resolves its own names.
   try {
     const { Path: path } = await kubo.one('name/resolve', { arg: name, recursive: 'false', nocache: 'true' }, options)
-    return { value: String(path) }
+    return { value: usualPathOf(String(path)) }
   } catch (error) {
     if (isRefusal(error) && noValuePattern.test(sentenceOf(error))) return undefined
     throw error
@@ -149,6 +154,13 @@ async function recordBytes(kubo: KuboClient, name: string, options: Abortable): 
   const bytes = await kubo.whole('name/get', { arg: name }, options).catch(ignoreRefusal)
   if (bytes) return bytes
 
-  const event = await kubo.one('routing/get', { arg: name }, options).catch(ignoreRefusal)
+  // Up to 0.18, Kubo also reports each step of its query.
+  const events = await Array.fromAsync(kubo.lines('routing/get', { arg: name }, options)).catch(ignoreRefusal)
+  const event = events?.findLast(({ Type: type }) => type === valueEvent)
   return event && Buffer.from(String(event.Extra), 'base64')
+}
+
+/** Kubo also accepts `/ipld/`, and a CID in any base. */
+function usualPathOf(value: string): string {
+  return value.replace(/^\/ip(?:fs|ld)\/[^/]+/, (root) => `/ipfs/${parsePath(root).root}`)
 }

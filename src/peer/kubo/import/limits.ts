@@ -9,9 +9,13 @@ export const importLimits = {
   /** Of those, the pins that may exceed `smallBytes`. The writer of each buffers several megabytes. */
   largePinsAtOnce: 2,
   smallBytes: 256 * KiB,
+  /** The blocks of such a pin that are requested at once. A smaller pin reads one at a time. */
+  blocksAtOnce: 8,
+  /** Connections to Kubo, which is still in service. */
+  connectionsMax: 16,
   /** Roots in one call of `refs`, whose arguments are in its URL. */
   rootsPerCall: 200,
-  /** One line or one whole answer of Kubo, apart from a CAR; and a file of its repository. */
+  /** One line or one whole answer of Kubo, a line of a cluster state, and a file of Kubo's repository. */
   answerBytesMax: 4 * MiB,
   whyCharactersMax: 300,
   /** How long Kubo may send nothing. Its pins can be locked for minutes, by a garbage collection. */

@@ -3,14 +3,17 @@ import { CID } from 'multiformats/cid'
 import type { LeftBehind } from '../../../api/kubo-import.ts'
 import type { PinInfo } from '../../../api/pins.ts'
 import { limits } from '../../../core/limits.ts'
+import { counted } from '../../../core/units.ts'
 import type { ClusterPin } from './cluster-state.ts'
-import type { Inventory, KuboPin } from './inventory.ts'
+import { type Inventory, type KuboPin, leftPin } from './inventory.ts'
 
 export const filesLabel = 'kubo-files'
 
 export interface WantedPin extends KuboPin {
   copies?: number | undefined
   expiresMs?: number | undefined
+  /** It is the file tree, and no pin in Kubo, so it may change its CID. */
+  isFileTree?: boolean
 }
 
 export type ExistingPin = Pick<PinInfo, 'label' | 'copies' | 'held' | 'state' | 'expires' | 'size'>
@@ -63,12 +66,33 @@ export function planImport(facts: PlanFacts): Plan {
   }
   for (const [content, pin] of clusterPins) {
     if (covered.has(content) || isExpired(pin, nowMs)) continue
-    plan.left.push(
-      leftPin('elsewhere', pin, 'this node does not pin it; import from the other nodes of the cluster too'),
-    )
+
+    if (pin.isSharded)
+      plan.left.push(leftPin('unsupported', pin, 'it is sharded over the nodes; pin it whole in one Kubo'))
+    else
+      plan.left.push(
+        leftPin('elsewhere', pin, 'this node does not pin it; import from the other nodes of the cluster too'),
+      )
   }
 
   return plan
+}
+
+/** What the pins of IPFS Cluster lose on the way. */
+export function notesOnClusterPins(pins: readonly ClusterPin[]): string[] {
+  const losses: [text: string, applies: (pin: ClusterPin) => boolean][] = [
+    ['the metadata stays behind, in the state file', ({ hasMetadata }) => hasMetadata === true],
+    [
+      `the name is cut to ${limits.pinLabelCharactersMax} characters`,
+      ({ label = '' }) => label.length > limits.pinLabelCharactersMax,
+    ],
+    [`the copies are lowered to ${limits.copiesMax}`, ({ copies }) => Number(copies) > limits.copiesMax],
+  ]
+
+  return losses.flatMap(([text, applies]) => {
+    const count = pins.filter(applies).length
+    return count > 0 ? [`for ${counted(count, 'pin')} of IPFS Cluster, ${text}`] : []
+  })
 }
 
 /** What Kubo has got between two listings. Its programs may go on writing during an import, which can take hours. */
@@ -81,15 +105,16 @@ export function addedSince(before: Contents, after: Contents): LeftBehind[] {
 }
 
 /** A pin of the same content keeps its own name. */
-function withFileTree({ pins, filesRoot }: Contents): KuboPin[] {
+function withFileTree({ pins, filesRoot }: Contents): WantedPin[] {
   if (filesRoot === undefined) return pins
 
-  const label = pins.find(({ cid }) => cid === filesRoot)?.label ?? filesLabel
-  return [...pins.filter(({ cid }) => cid !== filesRoot), { cid: filesRoot, label }]
+  const pin = pins.find(({ cid }) => cid === filesRoot)
+  const tree = { cid: filesRoot, label: pin?.label ?? filesLabel, ...(!pin && { isFileTree: true }) }
+  return [...pins.filter(({ cid }) => cid !== filesRoot), tree]
 }
 
-function wantedPin({ cid, label }: KuboPin, clusterPin: ClusterPin | undefined, { holders }: PlanFacts): WantedPin {
-  const named = { cid, label: clusterPin?.label ?? label }
+function wantedPin(pin: WantedPin, clusterPin: ClusterPin | undefined, { holders }: PlanFacts): WantedPin {
+  const named = { ...pin, label: clusterPin?.label ?? pin.label }
   if (!clusterPin) return named
   if (holders === undefined) return { ...named, expiresMs: clusterPin.expiresMs }
 
@@ -119,8 +144,4 @@ function isExpired(pin: ClusterPin | undefined, nowMs: number): boolean {
 /** Equal for both versions of a CID. */
 function contentOf({ cid }: { cid: string }): string {
   return CID.parse(cid).toV1().toString()
-}
-
-export function leftPin(kind: LeftBehind['kind'], { cid, label }: KuboPin, why: string): LeftBehind {
-  return { kind, cid, ...(label !== undefined && { label }), why }
 }

@@ -48,6 +48,9 @@ interface IpnsKeysDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
   publicNames: PublicNames
 }
 
+/** A record's sequence number has 64 bits. */
+type ImportOptions = Omit<IpnsImportOptions, 'sequence'> & { sequence?: number | bigint | undefined }
+
 export class IpnsKeys {
   readonly #deps: IpnsKeysDeps
   /** Changes happen one at a time, so that this machine gives no label or sequence number twice. */
@@ -73,7 +76,7 @@ export class IpnsKeys {
   async import(
     given: string,
     source: Uint8Array | AsyncIterable<Uint8Array>,
-    options: IpnsImportOptions,
+    options: ImportOptions,
   ): Promise<IpnsKeyInfo> {
     const bytes = source instanceof Uint8Array ? source : await readAtMost(source, ipnsKeyBytesMax, options)
 
@@ -210,7 +213,7 @@ export class IpnsKeys {
     return { name, record, servers: await publicNames.announce(name, { signal }) }
   }
 
-  async #imported(store: KeyStore, key: IpnsKey, before: KeyState, options: IpnsImportOptions): Promise<KeyState> {
+  async #imported(store: KeyStore, key: IpnsKey, before: KeyState, options: ImportOptions): Promise<KeyState> {
     const { value, ttlMs = times.ipnsTtlMs } = options
     const given = options.sequence === undefined ? undefined : BigInt(options.sequence)
     const isNewer = given !== undefined && given > (before.sequence ?? -1n)
