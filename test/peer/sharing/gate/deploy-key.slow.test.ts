@@ -228,6 +228,9 @@ test('a replacement ends the old publication only when the new content is public
   await job.rpc(`name/publish?arg=${next}&key=www`)
   await eventually('the old version is unpublished', async () => !(await isPublished(named)))
   assert.ok(await isPublished(old))
+
+  await job.api.add(chunks(Buffer.from(newText())), { replaces: old })
+  await eventually('the replaced pin is unpublished', async () => !(await isPublished(old)))
 })
 
 test('a pin request takes only its own publication with it, and none if its replacement fails', async () => {

@@ -13,7 +13,9 @@ export interface PendingReleases {
 
 export function releaseInheritor({ replacements, namedPins }: PendingReleases): InheritRelease {
   return async ({ kind, row }, { isFromAdmin }) => {
-    const limited = <Job extends { isByKey: boolean }>(job: Job): Job => (isFromAdmin ? job : { ...job, isByKey: true })
+    // Only admins take deploy keys, and a job with one ends a publication.
+    const limited = <Job extends { isByKey: boolean }>(job: Job): Job =>
+      isFromAdmin ? job : { ...job, isByKey: true, deployKey: undefined }
 
     if (kind === 'replacement') await replacements.pending.postpone(limited(replacementRows.decode(row)))
     else await namedPins.pending.postpone(limited(nameWriteRows.decode(row)))
