@@ -27,7 +27,7 @@ export const registerKeys: Register = (parent) => {
       'potluck key create tv --folder films --read-only',
       'potluck key create laptop --append-only',
       'potluck key create shop --api',
-      'potluck key create deploy --api --publish --ipns www',
+      'potluck key create deploy --api --publish --ipns KEY',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
       const { folder: folders, readOnly, appendOnly, admin, api, publish, ipns } = flags as CreateFlags
