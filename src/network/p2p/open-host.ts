@@ -8,6 +8,7 @@ import { autoDialerOf } from './discovery.ts'
 import { forwardGuests, forwardVisitors } from './door/forward.ts'
 import { envelopesOf } from './envelopes.ts'
 import { GossipBroadcast } from './gossip/broadcast.ts'
+import { paceGossipToKubo } from './gossip/kubo-pacing.ts'
 import { reopenGossipStreams } from './gossip/reopen-streams.ts'
 import type { Host, HostDeps, HostOptions, Stack } from './host.ts'
 import { hostOf } from './host-methods.ts'
@@ -64,6 +65,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   // Start what needs a running node.
   scope.defer(reopenGossipStreams({ node, gossip, identify, clock, log }))
   const broadcast = new GossipBroadcast({ gossip, clock, log, keyring })
+  if (!keyring) scope.defer(paceGossipToKubo({ node, gossip, clock }))
   const reachable = await startReachability(deps, options, stack, scope)
   scope.defer(forwardGuests({ node, network, door, clock }, reachable))
   startConnectionWorkers(deps, options, { stack, reachable }, scope)

@@ -373,7 +373,7 @@ export type Gossip = GossipSub & {
   readonly streamsOutbound: ReadonlyMap<string, { rawStream: Stream }>
   sendRpc(
     peer: string,
-    rpc: { messages?: { topic: string }[]; control?: Record<string, unknown[] | undefined> },
+    rpc: { messages?: { topic: string; data?: Uint8Array }[]; control?: Record<string, unknown[] | undefined> },
   ): boolean
   createOutboundStream(peer: Libp2pPeerId, connection: Connection): Promise<void>
   handlePeerReadStreamError(error: Error, peer: Libp2pPeerId): void
@@ -406,6 +406,22 @@ export function filterGossip(gossip: Gossip, hasRoom: (stream: Stream, topic: st
     if (messages.length === 0 && !hasControl) return false
 
     return send(peer, { ...rpc, messages })
+  }
+}
+
+/** Hands the messages for a peer to its queue, if it has one. `add` returns false if it drops them. */
+export function divertGossip(
+  gossip: Gossip,
+  queueOf: (peer: string) => { add(sizeBytes: number, send: () => void): boolean } | undefined,
+): void {
+  const send = gossip.sendRpc.bind(gossip)
+
+  gossip.sendRpc = (peer, rpc) => {
+    const queue = queueOf(peer)
+    if (!queue || !rpc.messages?.length) return send(peer, rpc)
+
+    const sizeBytes = rpc.messages.reduce((sum, { data }) => sum + (data?.byteLength ?? 0), 0)
+    return queue.add(sizeBytes, () => send(peer, rpc))
   }
 }
 
