@@ -38,11 +38,24 @@ test('parts arrive unchanged, however the body is divided', () =>
     runs,
   ))
 
-test('a body without its closing boundary is refused', () =>
+test('the last part may end with the body', () =>
+  fc.assert(
+    fc.property(contents, cuts, async (texts, sizes) => {
+      const body = bodyOf(texts).subarray(0, -'\r\n--frontier--\r\n'.length)
+      assert.deepEqual(await read(body, sizes), texts)
+    }),
+    runs,
+  ))
+
+test('a body that ends anywhere else gives only bytes that it has, or is refused', () =>
   fc.assert(
     fc.property(contents, cuts, fc.nat(), async (texts, sizes, at) => {
       const body = bodyOf(texts)
-      await assert.rejects(read(body.subarray(0, at % (body.length - 2)), sizes), { code: 'REQUEST_INVALID' })
+      const start = body.subarray(0, at % body.length)
+      const found = (await attempt(() => read(start, sizes))) ?? []
+
+      assert.deepEqual(found.slice(0, -1), texts.slice(0, Math.max(0, found.length - 1)))
+      assert.ok(start.includes(found.at(-1) ?? ''))
     }),
     runs,
   ))

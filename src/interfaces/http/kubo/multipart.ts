@@ -21,8 +21,8 @@ export interface Part {
 type Event = { headers: Headers } | { bytes: Uint8Array } | 'end of part'
 
 /**
- * Yields each part, and finishes only once both the closing boundary and the end of the body have been read. Throws
- * REQUEST_INVALID, and passes on errors from reading the body.
+ * Yields each part, and finishes only once the end of the body has been read. Throws REQUEST_INVALID, and passes on
+ * errors from reading the body, which must throw if it is cut off.
  */
 export async function* partsOf(contentType: string | undefined, body: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
   const events = eventsOf(boundaryOf(contentType), body)
@@ -97,15 +97,17 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
     yield* events.splice(0)
   }
 
-  splitter.end()
-  if (!(await isComplete)) throw invalid('the multipart body ends before its closing boundary')
+  // Like Kubo, accept a last part that ends with the body, as in the requests of ipfs-sync. After a closing boundary,
+  // the splitter ignores this one.
+  splitter.end(`\r\n--${boundary}--`)
+  if (!(await isComplete)) throw invalid('the multipart body is malformed')
   yield* events
 }
 
 /** Appends a part's events to `events` at the moment when the splitter produces them. */
 function collectEvents(part: Readable, events: Event[]): void {
   part.on('header', (headers: Headers) => events.push({ headers }))
-  // The splitter reports a truncated body itself.
+  // The splitter reports a malformed body itself.
   part.on('error', () => {})
 
   // 'data' events would fire later, and could mix up the order of different parts. So replace `push`, with which the
