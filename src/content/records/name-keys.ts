@@ -3,6 +3,9 @@ import { limits } from '../../core/limits.ts'
 import { RecordsError } from './errors.ts'
 import { namePrefix } from './name-targets.ts'
 
+/** The name of Kubo's mutable file tree. No other name begins with a slash, so no user had this one before the tree. */
+export const fileTreeName = '/kubo-files'
+
 /** Throws KEY_INVALID, with the reason, unless the name is valid. */
 export function keyOf(name: string): string {
   const fault = nameFault(name)
@@ -18,7 +21,8 @@ function nameFault(name: string): string | undefined {
   if (Buffer.byteLength(name) > limits.nameKeyBytesMax) return `it has more than ${limits.nameKeyBytesMax} bytes`
   if (controlCharacters.test(name) || !name.isWellFormed()) return 'it has control characters'
 
-  const segments = name.split('/')
+  const isInFileTree = `${name}/`.startsWith(`${fileTreeName}/`)
+  const segments = name.split('/').slice(isInFileTree ? 1 : 0)
   if (segments.includes('.') || segments.includes('..')) return "it has '.' or '..' as a path segment"
   if (segments.includes('')) return "it begins or ends with '/', or has two in a row"
   return undefined

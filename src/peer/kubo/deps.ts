@@ -10,6 +10,7 @@ import type { PeerState } from '../ground/peer-state.ts'
 import type { Deployment } from '../ground/pins/deployment.ts'
 import type { ResolvedListener } from '../ground/pins/pin-request.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
+import type { NamedPins } from '../ground/pins/replace/named-pins.ts'
 import type { PinReplacements } from '../ground/pins/replace/replacements.ts'
 import type { Reading } from '../ground/reading/reading.ts'
 import type { Config } from '../home/config.ts'
@@ -35,6 +36,7 @@ export interface RpcDeps
   peer: RpcPeer
   operations: Operations
   replacements: Pick<PinReplacements, 'beforeEnd' | 'around'>
+  namedPins: Pick<NamedPins, 'set'>
   ipnsKeys: Pick<IpnsKeys, 'create' | 'import' | 'rename'>
   publishing: Pick<
     Publishing,

@@ -14,6 +14,13 @@ export const rpcLimits = {
   atOnce: 16,
 } as const
 
+export const fileTreeLimits = {
+  /** The changes that share one commit. The first of them waits for all the others. */
+  changesPerCommit: 64,
+  /** How often a commit begins again because another member has written first. */
+  attemptsMax: 64,
+} as const
+
 export const requestLimits = {
   /** Pinning Service API requests and background pins that one machine stores. All are kept in memory. */
   requestsMax: 10_000,

@@ -1,11 +1,13 @@
 // The operations behind Kubo's RPC and the Pinning Service API. Each part is loaded when it is first used.
 import { Deploys, type DeploysDeps } from './deploy/deploys.ts'
 import { type RpcDeps, requestsTable } from './deps.ts'
+import type { FileTree } from './files/file-tree.ts'
 import type { PinRequests } from './pin-requests.ts'
 
 export class Rpc implements AsyncDisposable {
   readonly deps: RpcDeps
   #requests: Promise<PinRequests> | undefined
+  #fileTree: Promise<FileTree> | undefined
   readonly #resumed = Promise.withResolvers<void>()
 
   constructor(deps: DeploysDeps) {
@@ -20,6 +22,11 @@ export class Rpc implements AsyncDisposable {
       return requests
     })
     return this.#requests
+  }
+
+  fileTree(): Promise<FileTree> {
+    this.#fileTree ??= import('./files/file-tree.ts').then(({ FileTree }) => new FileTree(this.deps))
+    return this.#fileTree
   }
 
   /** Undefined if no request is stored. */

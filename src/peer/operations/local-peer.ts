@@ -126,7 +126,10 @@ function publicParts(parts: PeerParts) {
   }
 }
 
-function rpcOf(peer: LocalPeer, { ports, state, operations, publishing, ipnsKeys, replacements }: PeerParts): Rpc {
+function rpcOf(
+  peer: LocalPeer,
+  { ports, state, operations, publishing, ipnsKeys, replacements, namedPins }: PeerParts,
+): Rpc {
   const { home, store, outside, readable, environment, linksOf, clock, random, log } = ports
   const { needOnline, pinning } = state
 
@@ -142,6 +145,7 @@ function rpcOf(peer: LocalPeer, { ports, state, operations, publishing, ipnsKeys
     publishing,
     ipnsKeys,
     replacements,
+    namedPins,
     needOnline,
     pinning,
     clock,

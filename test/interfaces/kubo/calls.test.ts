@@ -118,10 +118,14 @@ test('arguments can be the lines of the body', async () => {
   assert.equal(await response.text(), 'hello\nhello\n')
 })
 
+test("the options that Kubo's Go client always sends are accepted", async () => {
+  assert.equal((await one(`ls?arg=${site}&resolve-size=true&stream=true`)).Objects[0].Links[0].Size, 6)
+  assert.equal(await textAt(`cat?arg=${page}&resolve-size=true&stream=true`), 'hello\n')
+  assert.deepEqual(await one('swarm/peers?streams=true&latency=true'), { Peers: [] })
+})
+
 test('what is left out is answered with what to use instead', async () => {
-  await assert.rejects(one('files/mkdir?arg=/a'), { status: 404, message: /potluck folder share/ })
-  await assert.rejects(one('files/stat?arg=/'), /no mutable file tree/)
-  await assert.rejects(one('config/show'), /potluck config/)
+  await assert.rejects(one('config/show'), { status: 404, message: /potluck config/ })
   await assert.rejects(one(`pin/add?arg=${site}&recursive=false`), /pin recursively/)
   assert.equal((await api.send('POST', '/api/v0/pubsub/ls', undefined, { 'user-agent': 'kubo/0.40.1/' })).status, 400)
 })

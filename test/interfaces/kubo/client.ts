@@ -49,3 +49,15 @@ export async function serve({ peer }) {
   const withKey = async (name, options = {}) => clientOf(server.address, (await peer.keys.create(name, options)).secret)
   return { ...server, ...clientOf(server.address), withKey }
 }
+
+/** The `files/*` calls of a client. */
+export function treeOf({ rpc, post }) {
+  const files = async (call, parts = undefined) => (await rpc(`files/${call}`, parts))[0]
+  return {
+    files,
+    write: (path, content, query = '') => files(`write?arg=${path}&create=true&${query}`, [['', content]]),
+    read: async (path) => await (await post(`files/read?arg=${path}`)).text(),
+    stat: (path) => files(`stat?arg=${path}`),
+    names: async (path) => ((await files(`ls?arg=${path}`)).Entries ?? []).map(({ Name }) => Name),
+  }
+}

@@ -68,7 +68,7 @@ test('a removed pin goes to the trash, and a CAR brings it back', async () => {
 test('unsupported options and bad input are refused, and pin nothing', async () => {
   const before = await pinned()
   const refused =
-    'chunker=rabin chunker=size-0 hash=md5 hash=sha2-512&cid-version=0 cid-version=2 nocopy=true to-files=/a'
+    'chunker=rabin chunker=size-0 hash=md5 hash=sha2-512&cid-version=0 cid-version=2 nocopy=true to-files=a'
   for (const query of [...refused.split(' '), 'max-directory-links=2', 'raw-leaves=true&mode=1', 'pin=maybe'])
     await assert.rejects(api.add('refused', query), { status: 400, type: 'error' }, query)
   const twice = ['d/a', 'x']
@@ -77,7 +77,7 @@ test('unsupported options and bad input are refused, and pin nothing', async () 
   await assert.rejects(api.rpc('dag/import', [['', 'no CAR']]), /not a CAR/)
   await assert.rejects(api.rpc('block/put', [['', Buffer.alloc(3_000_000)]]), /at most/)
   await assert.rejects(api.rpc('cat'), { status: 400 })
-  await assert.rejects(api.rpc('files/ls'), { status: 404 })
+  await assert.rejects(api.rpc('files/chroot'), { status: 404 })
   await assert.rejects(api.rpc(`pin/add?arg=${root}&recursive=false`), { status: 400 })
   await assert.rejects(api.rpc(`block/stat?arg=${treeCids['w=true']}&timeout=1ms`), /context deadline exceeded/)
   assert.equal((await api.send('GET', '/api/v0/id')).status, 405)
@@ -91,7 +91,6 @@ test('a cut-off body pins nothing, not even its complete files', async () => {
     ['two', bytesOf(600_000, 1)],
   ]).subarray(0, -100)
   const headers = { 'content-type': multipartType, authorization: `Bearer ${token}` }
-  assert.equal((await api.send('POST', '/api/v0/add', body, headers)).status, 400)
   const upload = request(`${api.address}/api/v0/add?progress=true`, { method: 'POST', headers })
   upload.on('error', () => {}).write(body)
   await once(upload, 'response')

@@ -39,3 +39,13 @@ test('an old pin stays until the new one has every possible copy, and skips the 
   )
   assert.equal(seen.size, 3)
 })
+
+test('a version that skips the trash ends as soon as that costs no copy', () =>
+  fc.assert(
+    fc.property(facts, (given) => {
+      const { old, successor, possibleCopies } = given
+      const hasFewer = successor.held < Math.min(old.held, successor.copies, possibleCopies)
+
+      assert.equal(decideReplacement({ ...given, skipsTrash: true }), successor.held === 0 || hasFewer ? 'wait' : 'end')
+    }),
+  ))

@@ -9,28 +9,33 @@ import type { AddRun } from './add-run.ts'
 /** Subtrees of each depth below a node of the trickle layout. */
 const subtreesPerDepth = 4
 
+interface FileToAdd {
+  path: string
+  content: AsyncIterable<Uint8Array>
+  more: Uint8Array | undefined
+  /** Called with each leaf, in the order of the content. */
+  onLeaf?: ((leaf: Part) => void) | undefined
+}
+
 /** Returns the file's root. The option `more` is its encoded mode and time, which need a profile without raw leaves. */
 export async function addUploadedFile(
   run: AddRun,
-  {
-    path,
-    content,
-    more: attributes,
-  }: { path: string; content: AsyncIterable<Uint8Array>; more: Uint8Array | undefined },
+  { path, content, more: attributes, onLeaf }: FileToAdd,
 ): Promise<Part> {
-  const file = { run, path, chunks: new Chunks(content, run.profile.chunkBytes, run) }
+  const file = { run, path, onLeaf, chunks: new Chunks(content, run.profile.chunkBytes, run) }
   if (run.profile.isTrickle) return await addTrickle(file, Number.POSITIVE_INFINITY, attributes)
   return await addBalanced(file, attributes)
 }
 
-interface UploadedFile {
+interface UploadedFile extends Pick<FileToAdd, 'path' | 'onLeaf'> {
   run: AddRun
-  path: string
   chunks: Chunks
 }
 
-function addLeaf({ run, path }: UploadedFile, bytes: Uint8Array, attributes?: Uint8Array): Promise<Part> {
-  return run.putCopiedLeaf(bytes, path, attributes)
+async function addLeaf({ run, path, onLeaf }: UploadedFile, bytes: Uint8Array, attributes?: Uint8Array): Promise<Part> {
+  const leaf = await run.putCopiedLeaf(bytes, path, attributes)
+  onLeaf?.(leaf)
+  return leaf
 }
 
 async function addBalanced(file: UploadedFile, attributes: Uint8Array | undefined): Promise<Part> {

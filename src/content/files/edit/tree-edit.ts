@@ -2,6 +2,7 @@
 // writes each of those directories once. Other directories are read only to measure the depth of one that is put or
 // moved further down. The original blocks stay as they are.
 import type { CID } from 'multiformats/cid'
+import { codeOf } from '../../../base/errors.ts'
 import { type Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import { FilesError } from '../errors.ts'
@@ -11,6 +12,7 @@ import { changeDirectoryLinks, putDirectory } from '../unixfs/change-directory.t
 import type { ChangeHamtDeps } from '../unixfs/change-hamt.ts'
 import { hasExactNames, type PackedLink, packed } from '../unixfs/dag-pb.ts'
 import { decodedAs } from '../unixfs/links.ts'
+import type { Profile } from '../unixfs/profiles.ts'
 import { attributeBytesOf, partOf, unixfsOf } from '../unixfs/unixfs.ts'
 
 /** The names from the root to an entry; never empty. */
@@ -22,6 +24,11 @@ export interface StoredEntry {
   tsize: number
   /** Undefined if its block has to be read to know. */
   isDirectory?: boolean
+}
+
+interface TreeEditDeps extends ChangeHamtDeps {
+  /** The profile with which an existing directory is written again. By default it is `profile`, as for a new one. */
+  profileOf?: (directory: CID) => Profile
 }
 
 /** A directory on a changed path. */
@@ -42,7 +49,7 @@ const levelBytesMin = 20
 
 /** Every method throws DAG_INVALID, TOO_DEEP and what the reader throws. After an error, the edit must be discarded. */
 export class TreeEdit {
-  readonly #deps: ChangeHamtDeps
+  readonly #deps: TreeEditDeps
   /** Reads the blocks that are written again with their other links. */
   readonly #rewriting: ChangeHamtDeps
   readonly #root: OpenDirectory
@@ -50,7 +57,7 @@ export class TreeEdit {
   readonly #levelsAtMost = new Map<string, number>()
 
   /** Throws NOT_DIRECTORY. */
-  constructor(deps: ChangeHamtDeps, root: Block) {
+  constructor(deps: TreeEditDeps, root: Block) {
     if (!isDirectoryBlock(root)) throw new FilesError('NOT_DIRECTORY', `${root.cid} is not a directory`)
 
     this.#deps = deps
@@ -101,6 +108,16 @@ export class TreeEdit {
   /** Deletes a file, or a directory with its content. Throws PATH_NOT_FOUND. */
   async delete(path: Path): Promise<void> {
     await this.#take(path)
+  }
+
+  /** It does not read the entry itself. Throws NOT_DIRECTORY. */
+  async has(path: Path): Promise<boolean> {
+    try {
+      return (await this.#locate(path, { createsParents: false })).existing !== undefined
+    } catch (error) {
+      if (codeOf(error) === 'PATH_NOT_FOUND') return false
+      throw error
+    }
   }
 
   /** Writes the changed directories, and returns the new root. The caller flushes the writer. */
@@ -191,18 +208,24 @@ export class TreeEdit {
       links.set(name, stored && packed({ name, cid: stored.cid, tsize: stored.tsize }))
     }
 
-    const changed = original && (await changeDirectoryLinks(this.#rewriting, original.block.cid, links))
-    return changed ?? (await this.#rebuild(original?.block, links))
+    const profile = (original && this.#deps.profileOf?.(original.block.cid)) ?? this.#deps.profile
+    const deps = { ...this.#rewriting, profile }
+    const changed = original && (await changeDirectoryLinks(deps, original.block.cid, links))
+    return changed ?? (await this.#rebuild(deps, original?.block, links))
   }
 
   /** Builds a new directory, or one that may no longer be sharded, from all its links. */
-  async #rebuild(original: Block | undefined, changes: Map<string, PackedLink | undefined>): Promise<StoredEntry> {
+  async #rebuild(
+    deps: ChangeHamtDeps,
+    original: Block | undefined,
+    changes: Map<string, PackedLink | undefined>,
+  ): Promise<StoredEntry> {
     const links = [...changes.values()].filter((link) => link !== undefined)
-    if (!original) return await putDirectory(this.#deps, links)
+    if (!original) return await putDirectory(deps, links)
 
     const names = new Set(changes.keys())
     let count = 0
-    for await (const link of linksIn(this.#rewriting.reader, original)) {
+    for await (const link of linksIn(deps.reader, original)) {
       count++
       if (count > rebuiltEntriesMax)
         throw new FilesError('DAG_TOO_LARGE', `${original.cid} has an unusual fan-out, and too many entries to convert`)
@@ -211,7 +234,7 @@ export class TreeEdit {
       names.add(link.name)
     }
 
-    return await putDirectory(this.#deps, links, attributeBytesOf(original))
+    return await putDirectory(deps, links, attributeBytesOf(original))
   }
 }
 
@@ -224,7 +247,8 @@ export function entryOf(block: Block): Required<StoredEntry> {
   return { cid, tsize, isDirectory: contentOf(node).type === 'directory' }
 }
 
-function requireExactNames(block: Block): Block {
+/** Throws NAME_INVALID for a directory that would change if it were decoded and encoded again. */
+export function requireExactNames(block: Block): Block {
   if (block.cid.code !== codecs.dagPb || decodedAs(block, hasExactNames)) return block
 
   throw new FilesError('NAME_INVALID', `${block.cid} has a name that is not UTF-8, which an edit would change`)

@@ -39,6 +39,17 @@ export function attributeBytesIn(data: Uint8Array): Uint8Array {
   return Buffer.concat(pieces)
 }
 
+/** Encoded attributes, in which those that `changes` has are replaced. */
+export function changedAttributeBytes(before: Uint8Array, changes: KeptAttributes): Uint8Array {
+  const all = [...fields(before), ...fields(attributeBytes(changes))]
+  const mode = all.findLast(({ number }) => number === modeField)
+  const mtime = all.findLast(({ number }) => number === mtimeField)
+
+  const modePieces = mode ? varintField(modeField, mode.value) : []
+  const mtimePieces = mtime ? bytesField(mtimeField, mtime.bytes) : []
+  return Buffer.concat([...modePieces, ...mtimePieces])
+}
+
 function timeBytes(mtimeNs: bigint): number[] {
   // The fraction is never negative, even for a time before 1970.
   const nanoseconds = ((mtimeNs % nsPerSecond) + nsPerSecond) % nsPerSecond

@@ -28,13 +28,18 @@ export function segmentsOfFileName(filename: string): string[] {
   const bytes = Buffer.from(urlDecoded(filename), 'latin1')
   if (!isUtf8(bytes)) throw invalid('the name of a file is not valid UTF-8')
 
+  return segmentsOfPath(bytes.toString())
+}
+
+/** The names in a path, without empty ones, `.` and `..`. */
+export function segmentsOfPath(text: string): string[] {
   const path: string[] = []
-  for (const name of bytes.toString().split('/')) {
+  for (const name of text.split('/')) {
     if (name === '..') path.pop()
     else if (name !== '' && name !== '.') path.push(name)
   }
 
-  if (bytes.byteLength > rpcLimits.pathBytesMax || path.length > limits.pathDepthMax)
+  if (Buffer.byteLength(text) > rpcLimits.pathBytesMax || path.length > limits.pathDepthMax)
     throw invalid(`a path can have at most ${rpcLimits.pathBytesMax} bytes and ${limits.pathDepthMax} levels`)
   return path
 }

@@ -1,21 +1,17 @@
 // What to use instead of the commands of Kubo's RPC that potluck leaves out. Pure.
 import * as commands from '../../../advice/commands.ts'
-import { advise, type Sentence } from '../../../base/suggestions.ts'
+import type { Sentence } from '../../../base/suggestions.ts'
 
-export const insteadOfFiles = advise`potluck has no mutable file tree: add the whole directory again, or keep files in a folder with '${commands.folderShare()}'`
 export const insteadOfDirectPins =
   'potluck has no direct pins: pin recursively, which is the same for a block without links'
 
 /** By command, or by the first segments of several commands. */
 const alternatives = new Map(
   Object.entries({
-    files: insteadOfFiles,
-    'files/ls': `${insteadOfFiles}; list an /ipfs path with 'ls'`,
-    'files/read': `${insteadOfFiles}; read an /ipfs path with 'cat'`,
     config: `show and change settings with '${commands.config()}'`,
     bootstrap: `use '${commands.configBootstrap()}'`,
     pubsub: "use the topics of potluck's library",
-    object: "use 'dag/get', 'dag/put' and 'files/stat'",
+    object: "use 'dag/get', 'dag/put' and the 'files' commands",
     dht: "use 'routing/findprovs', 'routing/findpeer' and 'routing/provide'",
     'pin/remote': `a cluster copies its pins to its members; see '${commands.status()}'`,
     shutdown: `use '${commands.stop()}'`,

@@ -32,7 +32,8 @@ export const nodeCommands: Record<string, Command> = {
     one: () => ({ Version: kuboVersion, Commit: `potluck-${version}`, Repo: '', System: '', Golang: '' }),
   },
   id: { args: [0, 1], options: 'format|f peerid-base peer-id', one: id },
-  'swarm/peers': { options: 'verbose|v latency direction', one: listPeers },
+  // Kubo's Go client always sends `streams`. None are listed.
+  'swarm/peers': { options: 'verbose|v latency direction streams', one: listPeers },
   'swarm/connect': {
     writes: true,
     needs: 'local',

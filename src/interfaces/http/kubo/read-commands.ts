@@ -19,13 +19,14 @@ import { invalid } from '../foreign-call.ts'
 import { type Bytes, type Call, type Command, several } from './command.ts'
 import { codecIn } from './formats.ts'
 import type { Options } from './options.ts'
-import { goTypeBits, statCommand } from './stat-command.ts'
+import { goTypeBits } from './stat-answer.ts'
 
 const kuboTypeCodes = { node: 0, directory: 1, file: 2, symlink: 4 }
 const noTime = '0001-01-01T00:00:00Z'
 
 export const readCommands: Record<string, Command> = {
-  cat: { args: [1, several], options: 'offset|o length|l progress|p', bytes: cat },
+  // Kubo's Go client sends `resolve-size` and `stream` to `cat` and `ls`, although Kubo itself ignores some of them.
+  cat: { args: [1, several], options: 'offset|o length|l progress|p resolve-size stream', bytes: cat },
   get: {
     args: [1, 1],
     options: 'archive|a compress|C compression-level|l output|o progress|p',
@@ -41,8 +42,7 @@ export const readCommands: Record<string, Command> = {
       return { bytes: pipeline(source, createGzip({ level }), () => {}), type: 'application/gzip' }
     },
   },
-  ls: { args: [1, several], options: 'resolve-type size stream|s long|l v', many: ls },
-  'files/stat': statCommand,
+  ls: { args: [1, several], options: 'resolve-type resolve-size size stream|s long|l v', many: ls },
   'block/get': {
     args: [1, 1],
     // kubo-rpc-client's `dag.get` follows a path itself, and repeats its options here.

@@ -9,6 +9,7 @@ import { rpcLimits } from '../../../peer/kubo/limits.ts'
 import { bodyOf, type ForeignCall, invalid, type Protocol, readAll, sendJson } from '../foreign-call.ts'
 import { drained } from '../replies.ts'
 import type { Call, Command } from './command.ts'
+import { filesCommands } from './files-commands.ts'
 import { keyCommands } from './key-commands.ts'
 import { alternativeTo } from './left-out.ts'
 import { partsOf } from './multipart.ts'
@@ -28,6 +29,7 @@ const commands = new Map(
     ...readCommands,
     ...resolveCommands,
     ...writeCommands,
+    ...filesCommands,
     ...pinCommands,
     ...nodeCommands,
     ...keyCommands,

@@ -2,7 +2,6 @@
 // pinned. `options.only` returns an option's value, and throws unless it is one of those listed. It is often called
 // just for that check.
 
-import { advise } from '../../../base/suggestions.ts'
 import { codecs, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import {
@@ -15,10 +14,10 @@ import {
   type Uploaded,
 } from '../../../peer/kubo/writes.ts'
 import { bodyOf, invalid, readAll } from '../foreign-call.ts'
+import { AddedToTree } from './added-to-tree.ts'
 import { type Call, type Command, several } from './command.ts'
 import { type AttributeRules, entryOf, permissionsOf } from './entries.ts'
 import { codecIn, codecsByName, digestBytesOf, hashIn } from './formats.ts'
-import { insteadOfFiles } from './left-out.ts'
 import { freedAfterUse, type Part, partsOf } from './multipart.ts'
 import type { Options } from './options.ts'
 
@@ -135,7 +134,7 @@ async function* add(call: Call): AsyncGenerator<object> {
   const { options } = call
   for (const name of ['nocopy', 'fscache', 'fast-provide-wait']) options.onlyFlag(name, false)
 
-  if (options.text('to-files')) throw invalid(advise`option "to-files" is not supported; ${insteadOfFiles}`)
+  using toTree = addedToTreeOf(call)
 
   const rules = attributeRulesOf(options)
   const onlyHash = options.flag('only-hash') ?? false
@@ -147,6 +146,7 @@ async function* add(call: Call): AsyncGenerator<object> {
   const showsProgress = options.flag('progress')
   const results: { Name: string; Hash: string; Size: string }[] = []
   const onAdded = ({ path, cid, tsize }: Added): void => {
+    toTree?.add({ path, cid })
     if (!isSilent) results.push({ Name: path, Hash: options.cidText(cid), Size: `${tsize}` })
   }
 
@@ -166,7 +166,18 @@ async function* add(call: Call): AsyncGenerator<object> {
     onAdded,
   })
 
+  await toTree?.link()
   yield* results
+}
+
+function addedToTreeOf(call: Call): AddedToTree | undefined {
+  const destination = call.options.text('to-files')
+  if (destination === undefined) return undefined
+
+  for (const name of ['only-hash', 'wrap-with-directory']) {
+    if (call.options.flag(name)) throw invalid(`${name} and to-files options are not compatible`)
+  }
+  return new AddedToTree(call, destination)
 }
 
 async function* withProgress(call: Call, { path, content }: Uploaded & { type: 'file' }): AsyncGenerator<Uint8Array> {

@@ -95,6 +95,8 @@ class PrefixSearch {
     for (let length = parts.length; length > 0; length--) {
       const name = parts.slice(0, length).join('/')
       const path = parts.slice(length)
+      // The name of the file tree begins with a slash.
+      if (name === '') break
 
       const folder = await this.#resolvers.folder?.(name, { ...this.#options, path }).catch(this.#noteDoubt)
       if (folder) return { root: folder, path }

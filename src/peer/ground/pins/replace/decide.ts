@@ -12,6 +12,8 @@ export interface ReplacementFacts {
   /** The successor's DAG includes the old root. */
   isContained: boolean
   maySkipTrash: boolean
+  /** The old pin is one of many versions, none of which belongs in the trash. */
+  skipsTrash?: boolean | undefined
 }
 
 export function copiesNeeded(wantedCopies: number, possibleCopies: number): number {
@@ -20,10 +22,14 @@ export function copiesNeeded(wantedCopies: number, possibleCopies: number): numb
 
 const endOf = ({ expires }: Kept): number => (expires === undefined ? Number.POSITIVE_INFINITY : Date.parse(expires))
 
-/** `end` skips the trash, and so needs a successor that keeps the same blocks at least as well. */
+/** `end` skips the trash. Without `skipsTrash`, it needs a successor that keeps the same blocks at least as well. */
 export function decideReplacement(facts: ReplacementFacts): 'wait' | 'trash' | 'end' {
-  const { old, successor, possibleCopies, isContained, maySkipTrash } = facts
-  if (successor.held < copiesNeeded(successor.copies, possibleCopies)) return 'wait'
+  const { old, successor, possibleCopies, isContained, maySkipTrash, skipsTrash } = facts
+  const neededCopies = copiesNeeded(successor.copies, possibleCopies)
+
+  // Such a version waits for no more copies than it has itself. Otherwise all would pile up while a member is off.
+  if (skipsTrash) return successor.held >= copiesNeeded(old.held, neededCopies) ? 'end' : 'wait'
+  if (successor.held < neededCopies) return 'wait'
 
   const hasAsManyCopies = successor.copies >= old.copies && successor.held >= Math.min(old.held, old.copies)
   const lastsAsLong = endOf(successor) >= endOf(old)

@@ -42,6 +42,8 @@ const nameWrite = row('write of a name', {
   ),
   isOffloaded: flag,
   isByKey: flag,
+  /** What the write supersedes ends without going to the trash. */
+  skipsTrash: maybe(flag),
 })
 export type NameWrite = TypeOf<typeof nameWrite>
 

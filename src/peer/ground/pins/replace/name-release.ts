@@ -118,7 +118,7 @@ export class NameRelease {
 
   /** Content that the name has left is released once its successor has its copies, or if there is none. */
   async #endingOf(cid: CID, now: NameInfo): Promise<{ isFinal: boolean } | { obstacle: Obstacle }> {
-    const { request } = this.#write
+    const { request, skipsTrash } = this.#write
 
     // A busy name may have moved on, to content whose copies are always yet to come. What this write named suffices.
     const named = request && this.#madeVersion !== undefined ? [CID.parse(request.cid)] : []
@@ -129,7 +129,8 @@ export class NameRelease {
       const old = successor && (await statusIfPinned(this.#deps, cid, this.#options))
       if (!successor || !old) continue
 
-      const isContained = await isKnownToContain(this.#deps, { ...this.#options, successor: candidate, old: cid })
+      const pair = { ...this.#options, successor: candidate, old: cid }
+      const isContained = !skipsTrash && (await isKnownToContain(this.#deps, pair))
       const decision = decide(this.#deps, { ...this.#write, old, successor, isContained })
       return decision === 'wait' ? { obstacle: lackOfCopies(successor) } : { isFinal: decision === 'end' }
     }

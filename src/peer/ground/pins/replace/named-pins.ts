@@ -41,6 +41,8 @@ interface NamingOptions {
   ifVersion?: string | undefined
   w?: SetOptions['w']
   merge?: boolean | undefined
+  /** For a name that changes all the time: its previous content ends at once, and does not go to the trash. */
+  skipsTrash?: boolean | undefined
 }
 
 type WriteOptions = PinRequestOptions & KeyOptions & LongOptions & NamingOptions
@@ -153,7 +155,8 @@ export class NamedPins {
       for (const cid of targetsOf({ value: null, conflicts: values }).map(String)) {
         if (jobs.has(cid)) continue
 
-        const job = { name: name.normalize('NFC'), previous: [cid], request: undefined, isOffloaded: false, isByKey }
+        const write = { name: name.normalize('NFC'), previous: [cid], request: undefined }
+        const job = { ...write, isOffloaded: false, isByKey, skipsTrash: false }
         jobs.set(cid, job)
         this.pending.store(job).catch(logged(this.#deps.log, 'store the write of a name'))
       }
@@ -172,10 +175,10 @@ export class NamedPins {
 
   async #replace(before: NameInfo, content: { root: CID; value: string }, options: WriteOptions): Promise<Named> {
     const { name, version } = before
-    const { isByKey = false, offload: isOffloaded = false, signal } = options
+    const { isByKey = false, offload: isOffloaded = false, skipsTrash, signal } = options
     const cid = content.root.toV1().toString()
     const request = { cid, tag: newNameTag(name, version, this.#deps.random), version }
-    const write = { name, previous: targetsOf(before).map(String), request, isOffloaded, isByKey }
+    const write = { name, previous: targetsOf(before).map(String), request, isOffloaded, isByKey, skipsTrash }
 
     const { pinOptions, keepsPrevious } = await this.#inherit(write, options)
 

@@ -14,7 +14,7 @@ import type { Online, OnlineDeps } from '../../../node/online.ts'
 import { operationTimes } from '../../limits.ts'
 import { clusterPins, holdersPossible, type PinningDeps } from '../pinning-deps.ts'
 import { pinsetOf } from '../pinset.ts'
-import { copiesNeeded, decideReplacement } from './decide.ts'
+import { copiesNeeded, decideReplacement, type ReplacementFacts } from './decide.ts'
 import type { Obstacle } from './retries.ts'
 
 export interface SuccessorDeps extends Pick<OnlineDeps, 'store' | 'readable' | 'clock' | 'log'> {
@@ -83,7 +83,7 @@ function whyWaitingIsFutile(members: readonly Member[], neededCopies: number): O
 /** Whether the old pin has to wait for the successor's copies, goes to the trash, or ends at once. */
 export function decide(
   deps: SuccessorDeps,
-  facts: Caller & { old: PinInfo; successor: PinInfo; isContained: boolean },
+  facts: Caller & Pick<ReplacementFacts, 'isContained' | 'skipsTrash'> & { old: PinInfo; successor: PinInfo },
 ): ReturnType<typeof decideReplacement> {
   const { members, ledger } = deps.needOnline().components
   const maySkipTrash = !facts.isByKey && may(ledger, members.self, 'skipTrash')

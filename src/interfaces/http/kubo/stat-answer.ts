@@ -1,23 +1,11 @@
-// `files/stat` of Kubo's RPC, which describes a file or directory. It takes only /ipfs and /ipns paths, because potluck
-// has no mutable file tree.
-
-import { advise } from '../../../base/suggestions.ts'
-import { localityOf, type Stat, statAt } from '../../../peer/kubo/stat.ts'
-import { invalid } from '../foreign-call.ts'
-import type { Call, Command } from './command.ts'
-import { insteadOfFiles } from './left-out.ts'
+// The answer of `files/stat` in Kubo's RPC, which describes a file or directory.
+import { localityOf, type Stat } from '../../../peer/kubo/stat.ts'
+import type { Call } from './command.ts'
 
 /** The bits by which Go's file mode tells the type. */
 export const goTypeBits = { file: 0, directory: 2 ** 31, symlink: 2 ** 27 }
 
-export const statCommand: Command = { args: [1, 1], options: 'format hash size with-local flush|f', one: stat }
-
-async function stat(call: Call): Promise<object> {
-  const path = call.args[0]!
-  if (!/^\/ip[fn]s\//.test(path)) throw invalid(advise`the path must begin with /ipfs/; ${insteadOfFiles}`)
-  const showsLocality = call.options.flag('with-local')
-
-  const found = await statAt(call, path)
+export async function describeStat(call: Call, found: Stat): Promise<object> {
   const answer = {
     Hash: call.options.cidText(found.cid),
     Size: found.sizeBytes,
@@ -27,7 +15,7 @@ async function stat(call: Call): Promise<object> {
     ...modeOf(found),
     ...timeOf(found),
   }
-  if (!showsLocality) return answer
+  if (!call.options.flag('with-local')) return answer
 
   const { isComplete, localBytes } = await localityOf(call, found.cid)
   return { ...answer, WithLocality: true, Local: isComplete, SizeLocal: localBytes }
