@@ -63,7 +63,7 @@ export function createLocalPeer(ports: PeerPorts, config: Config, opened: Scope)
       parts.operations.run(options, async (signal) => {
         const { importFromKubo } = await import('../kubo/import/import.ts')
         const { ipns, wait, publishList } = peer
-        return await importFromKubo({ ...rpc.deps, ipns, wait, publishList }, url, { ...options, signal })
+        return await importFromKubo({ ...rpc.deps, rpc, ipns, wait, publishList }, url, { ...options, signal })
       }),
 
     get rpc() {

@@ -1,4 +1,5 @@
-// The answer of `files/stat` in Kubo's RPC, which describes a file or directory.
+// The answer of `files/stat` in Kubo's RPC, which describes a file or directory. It is the same for an entry of the
+// file tree and for an /ipfs path.
 import { localityOf, type Stat } from '../../../peer/kubo/stat.ts'
 import type { Call } from './command.ts'
 

@@ -17,6 +17,8 @@ import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireRecords } from '../../node/membership.ts'
 import type { RpcDeps } from '../deps.ts'
+import { adoptImportedTree } from '../files/imported.ts'
+import type { Rpc } from '../rpc.ts'
 import { KuboClient, parseRpcUrl } from './client.ts'
 import { readClusterState } from './cluster-state.ts'
 import { PinCopier } from './copy-pin.ts'
@@ -30,7 +32,9 @@ import { type Swarm, swarmOf } from './swarm.ts'
 
 export interface ImportDeps
   extends Pick<RpcDeps, 'store' | 'linksOf' | 'pinning' | 'publishing' | 'needOnline' | 'ipnsKeys' | 'clock'>,
-    Pick<Peer, 'ipns' | 'wait' | 'publishList'> {}
+    Pick<Peer, 'ipns' | 'wait' | 'publishList'> {
+  rpc: Rpc
+}
 
 type Options = KuboImportOptions & { signal: AbortSignal }
 
@@ -65,6 +69,9 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   const keys = await moveKeys({ ...deps, kubo, repo, signer: host.signer }, inventory.keys, { dryRun, signal })
 
   const kept = [...plan.present, ...copying.copied]
+  const tree = dryRun ? undefined : kept.find(({ cid, isFileTree }) => isFileTree || cid === inventory.filesRoot)
+  const treeNotes = tree ? await adoptImportedTree(deps.rpc, tree.cid, signal) : []
+
   const notRead = [...plan.present, ...(dryRun ? plan.toCopy : [])].map(({ cid }) => cid)
   for (const { cid } of inventory.directPins) copying.blocks.add(CID.parse(cid).multihash.bytes)
   const unpinnedBlocks = await countOtherBlocks(kubo, { known: copying.blocks, roots: notRead }, { signal })
@@ -91,7 +98,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
     ...(unpinnedBlocks !== undefined && { unpinnedBlocks }),
     lackingCopies,
     unserved,
-    notes: [...notesOn({ swarm, hasExpiry, publishes }), ...notesOnClusterPins(clusterPins), ...notes],
+    notes: [...notesOn({ swarm, hasExpiry, publishes }), ...notesOnClusterPins(clusterPins), ...treeNotes, ...notes],
     complete: !dryRun && lackingCopies === 0 && unserved === 0 && left.every(({ kind }) => kind === 'expired'),
   }
 }
