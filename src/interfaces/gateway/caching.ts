@@ -42,7 +42,7 @@ function negotiatedUrlOf(
   { headers }: Reply,
 ): string | undefined {
   const isInFormat = format !== undefined && String(headers['content-type']).startsWith(mediaTypes[format])
-  if (!isInFormat || query.has('format')) return undefined
+  if (!isInFormat || query.get('format') === format) return undefined
 
   const explicit = new URLSearchParams(query)
   explicit.set('format', format)

@@ -172,11 +172,12 @@ function rawReply(context: RequestContext, target: Resolved): Reply {
 /** Serves what a `_redirects` rule substitutes for a missing path. An error page must not become a redirect. */
 async function substituteAt(context: RequestContext, ref: Ref, { isError }: { isError: boolean }): Promise<Reply> {
   const target = await context.ways.resolve(context, ref)
-  const index = isError && target.type === 'directory' ? await indexOf(context, target) : undefined
-  if (index) return await fileReply(context, target, index, 'index.html')
+  const name = ref.path.at(-1) ?? ''
+  if (!isError) return await replyWith(context, target, [], name)
 
-  const name = ref.path.at(-1)
-  return isError ? await fileReply(context, target, target, name ?? '') : await replyWith(context, target, [], name)
+  const index = target.type === 'directory' ? await indexOf(context, target) : undefined
+  // As in Kubo, an error page needs no extension to be HTML.
+  return await fileReply(context, target, index ?? target, !index && typeByName(name) ? name : 'index.html')
 }
 
 /** `target` is what the path leads to: `file` itself, or the directory that has `file` as its index.html. */

@@ -32,7 +32,7 @@ function ruleOf(line: string, lineNumber: number): Rule {
   if (to === undefined || more.length > 0) throw wrong('a rule must have the form /from /to 301')
   if (!from.startsWith('/') || /\*./.test(from)) throw wrong(`'${from}' is not a path, or has a '*' before its end`)
 
-  const status = /^\d{3}$/.test(code) ? Number(code) : 0
+  const status = /^\+?\d+$/.test(code) ? Number(code) : 0
   if (![...redirectStatuses, ...pageStatuses].includes(status)) throw wrong(`'${code}' is not a supported status code`)
 
   // A URL with the status of a page asks for a proxy. Other hosts offer that, so it fails only the paths that it matches.

@@ -64,7 +64,7 @@ export function parseContentRequest(url: string, accept = '', origin?: Origin): 
 
   const query = new URLSearchParams(search.join('?'))
   const names = rest.split('/').map(decodedName)
-  const format = formatOf(query.get('format'), accept)
+  const format = formatOf(wantedFormat(query, origin), accept)
   const forPeople = format.format === undefined && accepts(accept, 'text/html')
 
   return { kind: kind as Kind, names, path, query, filename: filenameIn(query), origin, forPeople, ...format }
@@ -100,6 +100,12 @@ export function decodedOnce(text: string): string | undefined {
 }
 
 const noFormat = { format: undefined, isLenient: false, parameters: new Map<string, string>() }
+
+/** A site may have its own use for the parameter, as in `photo.jpg?format=webp`. */
+function wantedFormat(query: URLSearchParams, origin: Origin | undefined): string | null {
+  const wanted = query.get('format')
+  return origin && !formats.some((known) => known === wanted) ? null : wanted
+}
 
 /** `?format=` takes precedence over the Accept header. */
 function formatOf(wanted: string | null, accept: string): Pick<ContentRequest, 'format' | 'isLenient' | 'parameters'> {

@@ -42,7 +42,7 @@ const signatures: [RegExp, string][] = [
   [/^%PDF-/, 'application/pdf'],
   [/^PK\x03\x04/, 'application/zip'],
   [/^\x1f\x8b/, 'application/gzip'],
-  [/^\s*(<!doctype html|<html)/i, 'text/html'],
+  [/^(\xef\xbb\xbf)?\s*(<!--((?!-->).)*-->\s*)*<(!doctype html|html|(head|body|title)[\s>])/is, 'text/html'],
   [/^\s*(<\?xml[^>]*>\s*)?<svg/i, 'image/svg+xml'],
 ]
 

@@ -130,6 +130,7 @@ test('a proxy rule fails only its own paths, a directory is a fallback, and a re
   const route = await visit('/some/route/')
   assert.deepEqual([route.status, route.body, route.headers['content-type']], [200, '<html>app', 'text/html'])
   assert.equal((await visit('/some/route')).headers.location, '/some/route/')
+  assert.equal((await visit('/index.html?format=webp')).status, 200)
   assert.equal((await visit('/api/users')).status, 500)
   assert.equal((await visit('/find?b=3&c=4')).headers.location, '/?a=1&b=3&c=4#top')
 
