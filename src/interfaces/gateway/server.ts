@@ -66,7 +66,7 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
   const { host, port, network, naming = { what: 'the gateway', flag: option('gateway') } } = options
   const traffic = new Traffic(deps.clock)
   const server = limitedServer(network === 'open' ? openNetworkHeaders : securityHeaders, traffic, options.proxies)
-  const linkPages = deps.links && lazy(() => loadLinkPages(deps))
+  const linkPages = deps.links && lazy(() => loadLinkPages(deps, traffic))
 
   // A cached path skips the blocks along it, so strangers may use it only while they could read those.
   const isReadable = (cid: CID): boolean => deps.reading.isHere(cid) && options.mayServe?.(cid) !== false
@@ -105,9 +105,9 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
   }
 }
 
-async function loadLinkPages(deps: LinkPagesDeps): Promise<LinkPages> {
+async function loadLinkPages(deps: LinkPagesDeps, { readAhead }: Traffic): Promise<LinkPages> {
   const { LinkPages } = await import('./links/serve.ts')
-  return new LinkPages(deps)
+  return new LinkPages({ ...deps, readAhead })
 }
 
 function listenAtHome(

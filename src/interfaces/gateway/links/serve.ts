@@ -5,7 +5,9 @@
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
+import { budgeted } from '../../../content/files/read/read-ahead-budget.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
+import type { ReadAheadBudget } from '../../../core/ports.ts'
 import { isHiddenName } from '../../../peer/ground/local-paths/hidden.ts'
 import type { Reading } from '../../../peer/ground/reading/reading.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
@@ -30,6 +32,7 @@ export interface LinkPagesDeps {
   links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive' | 'passwords'>
   reading: Pick<Reading, 'run'>
   thumbnails: Pick<Thumbnails, 'of'>
+  readAhead?: ReadAheadBudget
   clock: Clock
 }
 
@@ -115,7 +118,7 @@ export class LinkPages {
   }
 
   async #sendContent(wanted: Wanted, request: LinkRequest): Promise<void> {
-    const { links, reading, thumbnails, clock } = this.#deps
+    const { links, reading, thumbnails, readAhead, clock } = this.#deps
     const { signal, send } = request
     const root = await links.shownBy(wanted.link, { signal })
 
@@ -133,7 +136,7 @@ export class LinkPages {
       const listings = this.#listings
       const reply = await contentReply({
         ...wanted,
-        content,
+        content: budgeted(content, readAhead),
         found,
         request,
         thumbnail,
