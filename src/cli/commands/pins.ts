@@ -57,6 +57,13 @@ export const registerPins: Register = (parent) => {
     },
   })
 
+  registerRemoval(pin)
+  registerSet(pin)
+  registerRestoreAndList(pin)
+  registerOrphans(pin)
+}
+
+const registerRemoval: Register = (pin) => {
   define(pin, {
     name: 'rm',
     args: '<ref...>',
@@ -84,19 +91,19 @@ export const registerPins: Register = (parent) => {
       }
 
       const isFreedSoon = skipsTrash || released.every(({ final }) => final)
-      if (released.some(({ postponed }) => postponed))
-        output.say(`no space is freed while a member runs a release before 0.7.0; '${commands.status()}' names it`)
-      else if (released.length > 0) sayWhenSpaceIsFreed(output, { isFreedSoon })
+      const isPostponed = released.some(({ postponed }) => postponed)
+      if (released.length > 0) sayWhenSpaceIsFreed(output, { isFreedSoon, isPostponed })
     }),
   })
-
-  registerSet(pin)
-  registerRestoreAndList(pin)
-  registerOrphans(pin)
 }
 
-function sayWhenSpaceIsFreed(output: Output, { isFreedSoon }: { isFreedSoon: boolean }): void {
-  if (isFreedSoon)
+function sayWhenSpaceIsFreed(
+  output: Output,
+  { isFreedSoon, isPostponed }: { isFreedSoon: boolean; isPostponed: boolean },
+): void {
+  if (isPostponed)
+    output.say(`no space is freed while a member runs a release before 0.7.0; '${commands.status()}' names it`)
+  else if (isFreedSoon)
     output.say(`each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`)
   else output.say(`the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`)
   output.say('data that another pin, a folder, a version, a link or a lock also needs stays stored')
