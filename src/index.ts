@@ -23,6 +23,7 @@ export type {
   StatOptions,
 } from './api/content.ts'
 export type { DagPutOptions, DagStored, DagStoredAll } from './api/dag.ts'
+export type { DenyChange, DenyEntry } from './api/deny.ts'
 export type { DirEdited, DirEditOptions, DirPutOptions } from './api/dir.ts'
 export type { DiskInfo, RemovedDisk } from './api/disks.ts'
 export type { IpnsKeyInfo } from './api/ipns.ts'

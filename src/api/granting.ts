@@ -18,6 +18,7 @@ export const grantingOperations: ReadonlySet<Operation> = new Set<Operation>([
   operations.sendTo,
   operations.setup,
   operations.ui,
+  operations.deny.remove,
   folders.create,
   folders.grant,
   folders.key,

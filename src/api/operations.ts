@@ -7,6 +7,7 @@ import { serviceOperations } from './autostart.ts'
 import { clusterOperations } from './cluster.ts'
 import { contentOperations } from './content.ts'
 import { dagOperations } from './dag.ts'
+import { denyOperations } from './deny.ts'
 import { dirOperations } from './dir.ts'
 import { diskOperations } from './disks.ts'
 import { eventOperations } from './events.ts'
@@ -42,6 +43,7 @@ export const operations = {
   dir: dirOperations,
   names: nameOperations,
   ipns: ipnsOperations,
+  deny: denyOperations,
   folders: folderOperations,
   keys: keyOperations,
   kits: kitOperations,

@@ -50,6 +50,7 @@ const programGroups: Groups = {
     link: 'share or receive files through a URL or a ticket',
     publish: 'serve content to the open IPFS network',
     unpublish: 'stop serving published content',
+    deny: 'stop serving content to strangers, without deleting it',
   },
   'Folders and access for programs': {
     folder: 'share, synchronize and restore folders',

@@ -11,6 +11,7 @@ import { registerCar } from './commands/car.ts'
 import { registerCluster } from './commands/cluster.ts'
 import { registerConfig } from './commands/config.ts'
 import { registerDag } from './commands/dag.ts'
+import { registerDeny } from './commands/deny.ts'
 import { registerDir } from './commands/dir.ts'
 import { registerDisks } from './commands/disks.ts'
 import { registerFolders } from './commands/folders.ts'
@@ -64,6 +65,7 @@ export function program(): Command {
     registerSend,
     registerLinks,
     registerPublish,
+    registerDeny,
     registerKeys,
     registerKits,
     registerCluster,

@@ -7,7 +7,7 @@ import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
 
-const libp2pKeyCodec = 0x72
+export const libp2pKeyCodec = 0x72
 /** Multihashes of keys: the protobuf of an Ed25519 or a secp256k1 key itself, or the SHA-256 of a longer key. */
 const keyForms = [
   { prefix: [0x00, 0x24, 0x08, 0x01, 0x12, 0x20], bytes: 38 },

@@ -75,6 +75,7 @@ const table = {
   },
   publish: { least: 'admin', text: 'publish', operation: 'publish', writes: /^release\/public\// },
   unpublish: { least: 'admin', text: 'unpublish', operation: 'unpublish' },
+  deny: { least: 'admin', text: 'change what is denied', writes: /^release\/deny\// },
   useIpnsKeys: { least: 'admin', text: 'use IPNS keys', writes: /^release\/ipns\// },
   writeRecords: { least: 'member', text: 'write names, pins and folders' },
 } satisfies Record<string, Permission>

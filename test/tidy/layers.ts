@@ -168,7 +168,7 @@ const components: Record<string, Component> = {
   buckets: inPeer(10, []),
   findings: inPeer(10, []),
   kits: inPeer(11, ['node:path']),
-  public: inPeer(11, ['node:crypto']),
+  public: inPeer(11, ['node:crypto', 'node:fs', 'node:path']),
   devices: inPeer(11, ['node:net', 'node:os']),
   health: inPeer(12, [...disk, 'node:child_process', 'node:http', 'node:https', 'node:net', 'node:os']),
   kubo: inPeer(12, [...disk, 'node:events', 'node:http', 'node:https', 'node:net']),

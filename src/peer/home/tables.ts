@@ -8,3 +8,6 @@ export const vaultPrefix = 'vault/'
 
 /** Outside a cluster, the prefix of the named roots that keep content for the Pinning Service API. */
 export const requestRootPrefix = 'request/'
+
+/** The prefix of the named roots that keep a serving member's copies of published content. */
+export const publicRootPrefix = 'public/'

@@ -11,6 +11,7 @@ import { locallyDefined, withdrawFolders, withdrawnFolders } from '../../folders
 import type { Change } from '../home/change.ts'
 import { NodeError } from '../home/errors.ts'
 import { clusterTables } from '../home/tables.ts'
+import { denyPrefix } from './deny/record.ts'
 
 type Tables = Pick<Store, 'table'>
 
@@ -23,7 +24,7 @@ const dueRow = 'due'
  */
 export const arrivalDue: Change['tables'] = { [arrivalTable]: [[dueRow, 'AQ==']] }
 
-/** Withdraws folder definitions, publications and IPNS keys after a join. Call it before the records are opened. */
+/** Withdraws folder definitions, publications, IPNS keys and takedowns after a join. Call it before the records are opened. */
 export async function prepareArrival(store: Tables): Promise<void> {
   if (!store.table(arrivalTable).get(dueRow)) return
 
@@ -31,7 +32,7 @@ export async function prepareArrival(store: Tables): Promise<void> {
   await withdrawFolders({ records, folders: store.table('folders') })
 
   // The new cluster's admins decide what it publishes, and its members would refuse the records of anybody else.
-  for (const prefix of [publicationPrefix, ipnsKeyPrefix, removedIpnsKeyPrefix]) {
+  for (const prefix of [publicationPrefix, ipnsKeyPrefix, removedIpnsKeyPrefix, denyPrefix]) {
     for (const { key } of localRecords(records, prefix)) await deleteLocalRecords(records, key)
   }
 

@@ -13,6 +13,7 @@ import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
 import { componentPorts, folderPorts, spacePorts } from './component-ports.ts'
 import { changeParts, componentSettings } from './component-settings.ts'
+import { Takedowns } from './deny/takedowns.ts'
 import { hasLeft } from './departure.ts'
 import { openFolders } from './folders.ts'
 import { KnownHubs } from './known-hubs.ts'
@@ -39,7 +40,10 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const hubs = openHubs(deps, config)
   const collections = new CollectionScheduler({ store, space: () => blockSpace({ home, store }), clock, log }, config)
   const space = spacePorts(deps, collections)
-  const components = scope.use(await deps.assemble(componentPorts(deps, hubs, space), componentSettings(deps, config)))
+  const takedowns = await Takedowns.open({ ...deps, isOpen: config.network === 'open' })
+  const ports = { ...componentPorts(deps, hubs, space), takedowns }
+  const components = scope.use(await deps.assemble(ports, componentSettings(deps, config)))
+  takedowns.attach(components, scope)
   const { members, ledger, records, vault } = components
 
   // Folders and buckets. Only a member has them.

@@ -27,6 +27,7 @@ import type { HubIndex } from '../../network/routing/hub-index.ts'
 import type { Ipns } from '../../network/routing/ipns.ts'
 import { isolatedPorts } from './alone.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
+import type { Takedowns } from './deny/takedowns.ts'
 import { openFormerRights } from './former-rights.ts'
 import type { LinkBlocks } from './link-blocks.ts'
 import { nameLookup } from './named-content.ts'
@@ -72,6 +73,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   /** If set, nothing else is announced or served. */
   publicPins?: PublicPins | undefined
   linkBlocks?: LinkBlocks | undefined
+  takedowns: Takedowns
   measure: PinsDeps['measure']
   /** Called when content has been released, so that garbage collection can run. */
   onReleased(): void
@@ -93,6 +95,7 @@ export interface Components extends AsyncDisposable {
   readonly publicPins: PublicPins | undefined
   /** Set in the open network, where the content of links must not be served by its CID. */
   readonly linkBlocks: LinkBlocks | undefined
+  readonly takedowns: Takedowns
   /** True in the open network, where the records are this peer's alone and `members` is empty. */
   readonly isAlone: boolean
   readonly findProviders: FindProviders
@@ -175,6 +178,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     announcer,
     publicPins: ports.publicPins,
     linkBlocks: ports.linkBlocks,
+    takedowns: ports.takedowns,
     isAlone,
     findProviders,
     findHere,

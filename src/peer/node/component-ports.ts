@@ -29,7 +29,7 @@ export function spacePorts({ home, store }: OnlinePorts, collections: Collection
   }
 }
 
-export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePorts): Ports {
+export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePorts): Omit<Ports, 'takedowns'> {
   const { host, store, readable, environment, linksOf, activities, activity, clock, random, log } = deps
 
   return {

@@ -1,9 +1,10 @@
-// Opens the small protocols with which members ask each other about buckets, links, keys, releases, risks and problems.
+// Opens the small protocols with which members ask each other about buckets, links, keys, takedowns and the like.
 import type { HttpGet } from '../../base/outgoing.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Calls } from '../../core/ports.ts'
 import type { Components } from './assemble.ts'
 import { openBucketProtocols } from './bucket-protocols.ts'
+import { answerTakedowns, takedownProtocol } from './deny/confirming.ts'
 import { answerKeyHandover, keyHandoverProtocol } from './key-handover.ts'
 import { answerLinkLists, linkListProtocol } from './link-lists.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
@@ -12,14 +13,17 @@ import type { Online, OnlinePorts } from './online.ts'
 import { answerReleaseHandover, releaseHandoverProtocol } from './release-handover.ts'
 import { answerZoneRisk, zoneRiskProtocol } from './zone-risk.ts'
 
+type MemberCalls =
+  'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers' | 'releaseHandovers' | 'takedownCalls' | 'buckets'
+
 export async function openMemberCalls(
   deps: OnlinePorts,
   components: Components,
   scope: Scope,
   fetch: HttpGet,
-): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers' | 'releaseHandovers' | 'buckets'>> {
+): Promise<Pick<Online, MemberCalls>> {
   const { clock, plainLinks, isExposed, inheritKey, inheritRelease } = deps
-  const { openCalls, ledger, members } = components
+  const { openCalls, ledger, members, takedowns } = components
 
   return {
     buckets: await openBucketProtocols(deps, components, scope),
@@ -32,6 +36,9 @@ export async function openMemberCalls(
       await openCalls({ protocol: releaseHandoverProtocol, answer: answerReleaseHandover(components, inheritRelease) }),
     ),
     zoneRisks: scope.use(await openCalls({ protocol: zoneRiskProtocol, answer: answerZoneRisk(ledger, isExposed) })),
+    takedownCalls: scope.use(
+      await openCalls({ protocol: takedownProtocol, answer: answerTakedowns({ rights: ledger, takedowns, clock }) }),
+    ),
   }
 }
 

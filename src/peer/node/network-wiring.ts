@@ -17,6 +17,8 @@ import { providerSearch } from '../../network/routing/find.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
 import type { ClusterComponents, ClusterPorts } from './cluster.ts'
+import { withTakedowns } from './deny/announcing.ts'
+import type { Takedowns } from './deny/takedowns.ts'
 import type { LinkBlocks } from './link-blocks.ts'
 import { type PinsWithPaths, withPaths } from './path-announcing.ts'
 import type { PublicPins } from './public-pins.ts'
@@ -33,6 +35,7 @@ interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'sig
   https?: HttpsGet
   publicPins?: PublicPins | undefined
   linkBlocks?: LinkBlocks | undefined
+  takedowns: Takedowns
 }
 
 type NetworkSettings = ExchangeOptions & { private: boolean; provide?: ProvideScope }
@@ -43,7 +46,7 @@ interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pi
 
 async function* noHolders() {}
 
-/** Whether strangers may get a block. Undefined in a private network, which serves only members. */
+/** Whether strangers may get a block, unless it is denied. Undefined in a private network, which serves only members. */
 export function servingRuleOf({
   publicPins,
   linkBlocks,
@@ -61,7 +64,8 @@ export async function openFetching(
 ): Promise<{ exchange: Exchange; findHere: FindProviders; findProviders: FindProviders }> {
   const { network, admission, dht, store, linksOf, clock, log } = ports
   const exchangeNetwork = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
-  const mayServe = servingRuleOf(ports)
+  const isPublic = servingRuleOf(ports)
+  const mayServe = isPublic && ((cid: CID) => isPublic(cid) && !ports.takedowns.publicGuard.refuses(cid))
 
   const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
   const search = { self: network.self, network, store, dht, holders, askConnected, clock, log }
@@ -114,6 +118,7 @@ export async function openPublishing(
   membership: Membership,
 ): Promise<{ announcer: Announcer; ipns: Ipns; workers: Worker[] }> {
   const { dht, network, store, roots, localPins, tables, signer, clock, random, log, publicPins, linkBlocks } = ports
+  const { takedowns } = ports
   const common = { dht, signer, self: signer.self, clock, random, log }
   const isPinned = settings.private ? undefined : (root: CID) => roots.has(root)
   const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath, isPinned })
@@ -126,7 +131,10 @@ export async function openPublishing(
   const cluster = settings.private ? { membership, network } : undefined
   const childrenOf = (cid: CID, signal: AbortSignal) => entriesBelow(store, cid, signal)
   const inner = settings.private ? undefined : { childrenOf, scope: settings.provide ?? 'files' }
-  const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster }, { inner })
+  const announcerDeps = { ...common, table: tables.announcements, following, cluster }
+  const baseAnnouncer = settings.private
+    ? await openAnnouncer(announcerDeps)
+    : withTakedowns(await openAnnouncer({ ...announcerDeps, dht: takedowns.announcingIn(dht) }, { inner }), takedowns)
   const withoutLinks = linkBlocks?.guard(baseAnnouncer) ?? baseAnnouncer
   const guarded = publicPins?.guard(withoutLinks) ?? withoutLinks
   const announcer = localPins && !settings.private ? withPaths(guarded, localPins) : guarded

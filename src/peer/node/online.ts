@@ -135,6 +135,8 @@ export interface Online extends AsyncDisposable {
   readonly zoneRisks: Calls
   readonly keyHandovers: Calls
   readonly releaseHandovers: Calls
+  /** Asks members whether a takedown is in force. */
+  readonly takedownCalls: Calls
   /** Exchanges problems with members. */
   readonly problemCalls: Calls
   /** The hubs that this peer queries for providers. */

@@ -103,6 +103,7 @@ function publicParts(parts: PeerParts) {
   return {
     names: parts.names,
     ipns: parts.ipns,
+    deny: parts.deny,
     dag: parts.dag,
     dir: parts.dir,
     folders: parts.folders,

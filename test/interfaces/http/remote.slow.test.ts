@@ -13,7 +13,7 @@ import { contentOf, simulatedCluster, textOf } from '../../peer/silence/cluster.
 
 /** The operations that stay local. The name of a group stands for all of its operations. */
 const localOperations = [
-  ...['folders', 'keys', 'kits', 'links', 'overview', 'service', 'alerts', 'disks', 'mounts'],
+  ...['folders', 'keys', 'kits', 'links', 'overview', 'service', 'alerts', 'disks', 'mounts', 'deny'],
   ...['get', 'gc', 'verify', 'pinOrphans', 'wait', 'events', 'doctor', 'config', 'stop', 'stopCheck', 'ui', 'setup'],
   ...['peers', 'connect', 'members', 'machines', 'invite', 'friendPreview', 'join', 'joinPreview', 'leave'],
   ...['forget', 'recover', 'role', 'rotate', 'names.policy'],

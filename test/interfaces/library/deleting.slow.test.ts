@@ -300,7 +300,7 @@ async function keepsOneCopy(peer) {
 const deleteNothing = `pinRestore publish publishAll provide unpublish send sendTo follows.remove connect invite
   friendPreview join joinPreview stop ui importKubo wait setup names.policy names.publish
   ipns.create ipns.import ipns.export ipns.restore keys.create keys.list keys.keep links.create
-  kits.create kits.check kits.confirm kits.restore overview.setup overview.settings alerts.dismiss alerts.test
+  deny.add deny.remove deny.import kits.create kits.check kits.confirm kits.restore overview.setup overview.settings alerts.dismiss alerts.test
   service.status service.install service.remove disks.add mounts.add mounts.remove
   folders.undelete folders.move folders.moveMany folders.makeDirectory folders.places folders.uploadCheck
   folders.uploadWrite folders.grant folders.key folders.recover folders.pause folders.resume folders.snapshot

@@ -107,6 +107,7 @@ const protocols = {
   'problems/1.0.0': 'below',
   'link-list/1.0.0': 'below',
   'zone-risk/1': 'below',
+  'takedowns/1': 'below',
   'bucket-writes/1': 'below',
   'upload-lists/1': 'below',
   'upload-relay/1': 'below',
@@ -160,6 +161,11 @@ test('only an admin learns what links show, and no storage machine makes a membe
   assert.deepEqual(await allowed((role) => call(role, '/potluck/link-list/1.0.0', new Uint8Array(0))), admins)
   const ask = (role) => isExposedAt(online[role].zoneRisks, idOf('target'), 'home', { timeoutMs: 60_000 })
   assert.deepEqual(await allowed(async (role) => (await ask(role)) !== undefined), members)
+})
+
+test('only an admin has a member apply takedowns', async () => {
+  const noIds = Uint8Array.of(0x80)
+  assert.deepEqual(await allowed((role) => call(role, '/potluck/takedowns/1', noIds)), admins)
 })
 
 test('no storage machine reaches the handlers of forwarded S3 requests', async () => {

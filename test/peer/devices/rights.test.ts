@@ -72,6 +72,7 @@ const denied = `
   kit/create kit/ls kit/check kit/confirm kit/revoke kit/restore
   key/create key/ls key/keep key/rm link link/kinds link/ls link/rm activity content space settings
   send send/to follow/ls follow/rm publish publish/all publish/ls unpublish provide import/kubo
+  deny/add deny/rm deny/ls deny/import
   setup risk service/status service/install service/remove alerts/test alerts/dismiss disk/add disk/ls mount/add mount/ls mount/remove disk/remove
 `
   .trim()

@@ -35,6 +35,8 @@ export interface Wanted {
 
 interface ReplyContext extends Wanted {
   content: BlockReader
+  /** For downloads, which a takedown ends. A listing uses `content`, since it shows only names and sizes. */
+  data: BlockReader
   found: Resolved
   request: LinkRequest
   thumbnail(size: ThumbnailSize): Promise<Uint8Array>
@@ -82,7 +84,7 @@ async function folderReply(context: ReplyContext): Promise<Reply> {
 }
 
 /** Every entry has the time at which the link was made, so an unchanged directory always gives the same bytes. */
-async function archiveReply({ link, content, found, request, signal }: ReplyContext, name: string): Promise<Reply> {
+async function archiveReply({ link, data, found, request, signal }: ReplyContext, name: string): Promise<Reply> {
   const options = { name, atMs: link.madeMs, omits: link.hidden ? undefined : isHiddenPath, signal }
   const headers = {
     ...common,
@@ -93,10 +95,10 @@ async function archiveReply({ link, content, found, request, signal }: ReplyCont
   }
 
   // Only a range needs the size, for which the whole tree must be listed before the first byte is sent.
-  if (request.headers.range === undefined) return { status: 200, headers, body: zipOf(content, found, options) }
+  if (request.headers.range === undefined) return { status: 200, headers, body: zipOf(data, found, options) }
 
-  const sizeBytes = await zipSize(content, found, options)
-  return ranged(request.headers, headers, sizeBytes, (range) => zipOf(content, found, { ...options, range }))
+  const sizeBytes = await zipSize(data, found, options)
+  return ranged(request.headers, headers, sizeBytes, (range) => zipOf(data, found, { ...options, range }))
 }
 
 async function fileReply(context: ReplyContext): Promise<Reply> {
@@ -117,7 +119,7 @@ async function fileReply(context: ReplyContext): Promise<Reply> {
   return page(200, filePage({ name, folder, neighbors, type, sizeBytes, text, wantsOriginal, failure, note }))
 }
 
-function bytesReply({ view, content, found, request, signal }: ReplyContext, name: string, type: string): Reply {
+function bytesReply({ view, data, found, request, signal }: ReplyContext, name: string, type: string): Reply {
   const isInline = view === 'raw' && !leaksAddress(type, request.headers['user-agent'])
   const disposition = isInline ? 'inline' : 'attachment'
   const headers = {
@@ -130,7 +132,7 @@ function bytesReply({ view, content, found, request, signal }: ReplyContext, nam
   if (isCached(request, headers.etag)) return { status: 304, headers }
 
   const { sizeBytes = 0 } = found
-  return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(content, found.cid, { ...bytes, signal }))
+  return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(data, found.cid, { ...bytes, signal }))
 }
 
 /** It is a hash, because the CID would let a visitor ask for the content after the link has ended. */

@@ -30,7 +30,7 @@ import { answerUpload } from './upload.ts'
 
 export interface LinkPagesDeps {
   links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive' | 'passwords'>
-  reading: Pick<Reading, 'run'>
+  reading: Pick<Reading, 'run' | 'takedowns'>
   thumbnails: Pick<Thumbnails, 'of'>
   readAhead?: ReadAheadBudget
   clock: Clock
@@ -127,16 +127,24 @@ export class LinkPages {
     const isWithheld = !hidden && (isMovedToHidden || wanted.names.some(isHiddenName))
     if (isWithheld) throw new FilesError('PATH_NOT_FOUND', 'this link shows no hidden files')
 
+    const guard = (await reading.takedowns({ signal }))?.guard
+    const paths = guard?.requireRef({ root, path: wanted.names }) ?? []
+
     await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
       // `space` is the private folder that the content is in, if any.
       if (space?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
 
       const found = await resolvePath(content, { root, path: wanted.names }, { signal })
+      guard?.requireWay(found.way, wanted.names)
+      const isListing = found.type === 'directory' && wanted.view !== 'download'
+      if (!isListing) await guard?.requireTree(found.cid, paths, { signal })
+
       const thumbnail = (size: ThumbnailSize) => thumbnails.of({ cid: found.cid, space }, size, { signal })
       const listings = this.#listings
       const reply = await contentReply({
         ...wanted,
         content: budgeted(content, readAhead),
+        data: budgeted(guard?.reader(content) ?? content, readAhead),
         found,
         request,
         thumbnail,
@@ -180,11 +188,21 @@ const failures = {
     title: 'This is a symbolic link',
     text: 'A browser gets neither it nor its target. Ask the sender for the file that it points to.',
   },
+  denied: {
+    status: 410,
+    title: 'This has been taken down',
+    text: 'This file, or a part of this folder, is no longer served.',
+  },
   unavailable: {
     status: 503,
     title: 'This cannot be shown now',
     text: 'The machine that stores the files may be offline. Try again later.',
   },
+}
+
+const failuresByCode: Record<string, typeof failures.missing> = {
+  NOT_FILE: failures.symlink,
+  CONTENT_DENIED: failures.denied,
 }
 
 function failureReply(error: unknown, isBrowser: boolean): Reply {
@@ -193,8 +211,7 @@ function failureReply(error: unknown, isBrowser: boolean): Reply {
 
   // NOT_DIRECTORY is for a path below a file, so trying again does not help.
   const isMissing = ['PATH_NOT_FOUND', 'REF_NOT_FOUND', 'NOT_DIRECTORY'].includes(code ?? '')
-  const failure = isMissing ? failures.missing : failures.unavailable
-  const { status, title, text } = code === 'NOT_FILE' ? failures.symlink : failure
+  const { status, title, text } = isMissing ? failures.missing : (failuresByCode[code ?? ''] ?? failures.unavailable)
   if (!isBrowser) return plain(status, `${title}: ${text}`)
   return page(status, cardPage({ sign: 'ended', title, text }))
 }

@@ -17,6 +17,7 @@ import type { Space } from '../../../folders/private/private-folder.ts'
 import type { Config } from '../../home/config.ts'
 import { dnslinksIn } from '../../home/dnslinks.ts'
 import { NodeError } from '../../home/errors.ts'
+import type { Takedowns } from '../../node/deny/takedowns.ts'
 import type { Online } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
 import type { DeployOptions } from '../pins/deployment.ts'
@@ -124,6 +125,13 @@ export class Reading {
   /** `plainLinks`, except that a caller with a key must not learn that a private folder has a file. */
   linksFor({ isByKey }: KeyOptions): (block: Block) => CID[] {
     return isByKey ? (block) => linksOf(block).map(refusePrivateBlock) : this.plainLinks
+  }
+
+  /** For requests of strangers, which must pass one of its guards. Undefined while the peer is offline. */
+  async takedowns(options: Abortable): Promise<Takedowns | undefined> {
+    const takedowns = this.#online()?.components.takedowns
+    await takedowns?.ready(options)
+    return takedowns
   }
 
   /** Whether a block can be read locally. */

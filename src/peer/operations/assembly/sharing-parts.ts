@@ -1,9 +1,11 @@
 // Assembles the components of a peer that share with other people: links, tickets and published content.
+import type { Peer } from '../../../api/operations.ts'
 import type { Uploads } from '../../buckets/uploads.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
 import { mountTimes } from '../../mounts/limits.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
+import { peerDeny } from '../../public/deny/deny.ts'
 import { NameFollows } from '../../public/follow/name-follows.ts'
 import type { PublicNames } from '../../public/ipns/public-names.ts'
 import { Publishing } from '../../public/publishing/publishing.ts'
@@ -20,6 +22,7 @@ export interface SharingParts {
   tickets: Tickets
   nameFollows: NameFollows
   publishing: Publishing
+  deny: Peer['deny']
 }
 
 interface SharingDeps {
@@ -100,5 +103,7 @@ export function assembleSharing(
   const ticketFollows = () => tickets.follows.list()
   const nameFollows = new NameFollows({ ports, state, operations, reading, ticketFollows })
 
-  return { opening, links, tickets, nameFollows, publishing }
+  const deny = peerDeny({ store, operations, reading, needOnline, clock, log })
+
+  return { opening, links, tickets, nameFollows, publishing, deny }
 }

@@ -17,6 +17,7 @@ import { type Announcer, openAnnouncer } from '../../../network/routing/announce
 import { bootstrapAddresses } from '../../home/bootstrap.ts'
 import { clearTable } from '../../home/change.ts'
 import type { Config } from '../../home/config.ts'
+import type { Takedowns } from '../../node/deny/takedowns.ts'
 import { hostOptions, readOrMake } from '../../node/environment.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
@@ -32,6 +33,7 @@ export interface PublicHost extends AsyncDisposable, Pick<Host, 'network' | 'dht
 
 interface PublicHostDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log'> {
   isShown(cid: CID): boolean
+  takedowns: Pick<Takedowns, 'announcingIn'>
   publicNames: Pick<PublicNames, 'announceIn'>
 }
 
@@ -61,7 +63,7 @@ export async function openPublicHost(deps: PublicHostDeps, config: Config, throt
   const following = { servers: dht.watch, followName: async () => [] }
   const childrenOf = (cid: CID, signal: AbortSignal) => entriesBelow(store, cid, signal)
   const announcer = await openAnnouncer(
-    { dht, self: network.self, table, following, clock, random, log },
+    { dht: deps.takedowns.announcingIn(dht), self: network.self, table, following, clock, random, log },
     { inner: { childrenOf, scope: config.provide }, listsRawRoots: true },
   )
 

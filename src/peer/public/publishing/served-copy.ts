@@ -9,19 +9,19 @@ import type { HeldCount, Lease } from '../../../core/ports.ts'
 import { formatSize } from '../../../core/units.ts'
 import type { Announcer } from '../../../network/routing/announcer.ts'
 import type { Config } from '../../home/config.ts'
+import { publicRootPrefix } from '../../home/tables.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { PublicBlockIndex } from './block-index.ts'
 import { type Contents, publicLinks, storedContents } from './contents.ts'
 import { type CopyTable, copyIdOf, type Obstacle } from './copy-table.ts'
 
 export const copiesTable = 'public-copies'
-const rootPrefix = 'public/'
 /** The roots of copies that are no longer served, and wait for their release. */
 const endedPrefix = 'unpublished/'
 
 export function hasPublicCopies(store: OnlineDeps['store']): boolean {
   const hasRows = [...store.table(copiesTable).range({ limit: 1 })].length > 0
-  return hasRows || [rootPrefix, endedPrefix].some((prefix) => store.pins.names(prefix).length > 0)
+  return hasRows || [publicRootPrefix, endedPrefix].some((prefix) => store.pins.names(prefix).length > 0)
 }
 
 interface CopiesDeps extends Pick<OnlineDeps, 'home' | 'store'> {
@@ -49,7 +49,7 @@ export class ServedCopies {
 
   /** Whether the copy was complete once, and has not been given up since. */
   isKept(id: string): boolean {
-    return this.#deps.store.pins.kept(rootPrefix + id) !== undefined
+    return this.#deps.store.pins.kept(publicRootPrefix + id) !== undefined
   }
 
   /**
@@ -65,7 +65,7 @@ export class ServedCopies {
       if (!isServing || (wasComplete && !this.isKept(id))) table.unpublish(id)
     }
 
-    for (const prefix of [rootPrefix, endedPrefix]) {
+    for (const prefix of [publicRootPrefix, endedPrefix]) {
       for (const name of store.pins.names(prefix)) {
         const id = name.slice(prefix.length)
         if (table.get(id)) continue
@@ -78,7 +78,7 @@ export class ServedCopies {
 
   /** Stores what is missing, and then shows and announces the blocks. Throws NO_ROOM, and as a fetch does. */
   async complete(cid: CID, signal: AbortSignal): Promise<undefined> {
-    const { store, index, announcer } = this.#deps
+    const { store, index, online, announcer } = this.#deps
     const id = copyIdOf(cid)
 
     let contents = await storedContents(store, cid, { signal })
@@ -88,6 +88,7 @@ export class ServedCopies {
     }
     if (!contents.isWhole) throw new PinsError('NOT_KEPT', 'some of its blocks cannot be read')
 
+    await online.components.takedowns.admitPublication(cid, { signal })
     await index.add(id, contents.keys, signal)
     await announcer()?.announce(cid, { signal })
   }
@@ -98,7 +99,8 @@ export class ServedCopies {
     const id = copyIdOf(cid)
 
     // Rename the root, so that `isKept` and `adoptRoots` no longer take it for a published one.
-    if (this.isKept(id)) await store.pins.keep(endedPrefix + id, cid, { drops: rootPrefix + id })
+    if (this.isKept(id)) await store.pins.keep(endedPrefix + id, cid, { drops: publicRootPrefix + id })
+    online.components.takedowns.withheld.release()
     await announcer()?.withdraw(cid, { signal })
     await index.remove(id, signal)
 
@@ -122,7 +124,7 @@ export class ServedCopies {
 
     await using session = online.components.exchange.session(cid, lease, { background: true, signal })
     await session.fetchDag(cid, { linksOf: publicLinks, copiesReferences: true, signal })
-    await store.pins.keep(rootPrefix + id, cid, { drops: endedPrefix + id })
+    await store.pins.keep(publicRootPrefix + id, cid, { drops: endedPrefix + id })
     reservation?.keep()
   }
 

@@ -2,6 +2,7 @@
 // worker that stores the copies, and the public host. Once serving is turned off, it only releases the copies. When a
 // publication ends, its copy is first hidden, then withdrawn from the DHT, and finally released.
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../../advice/commands.ts'
 import { abortable } from '../../../base/abort.ts'
 import { sleep } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -9,16 +10,19 @@ import { logged } from '../../../base/failures.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { Scope } from '../../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../../base/worker.ts'
+import { publicationKey, publicationPrefix } from '../../../content/pins/pin.ts'
 import { keyOfBlock } from '../../../core/block.ts'
+import type { Rights } from '../../../core/rights.ts'
 import type { NameDht } from '../../../network/routing/name-announcer.ts'
 import type { Config } from '../../home/config.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
+import { RecordFollower, type RecordMirror } from '../../node/record-follower.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
 import { PublicBlockIndex } from './block-index.ts'
 import { CopyTable, copyIdOf, rootOf } from './copy-table.ts'
 import { CopyWorker, untilWoken } from './copy-worker.ts'
 import { openPublicHost, type PublicHost } from './public-host.ts'
-import { PublicationFollower } from './record-follower.ts'
+import { publicationOf } from './record.ts'
 import { addressesMax, type CopyState, containingMax, type RecordState, type Report } from './reports.ts'
 import { copiesTable, ServedCopies } from './served-copy.ts'
 
@@ -49,7 +53,7 @@ export class PublicServer implements Worker, AsyncDisposable {
   readonly #index: PublicBlockIndex
   readonly #copies: ServedCopies
   /** Undefined if this member does not serve. */
-  readonly #follower: PublicationFollower | undefined
+  readonly #follower: RecordFollower | undefined
   /** Resolves after the first listing. Nothing is shown before, because it may have been unpublished meanwhile. */
   readonly #listed = Promise.withResolvers<void>()
   #hasListed = false
@@ -77,9 +81,13 @@ export class PublicServer implements Worker, AsyncDisposable {
     runWorkers(this.#scope, deps, [copyWorker])
     if (!isServing) return
 
-    const { records, ledger } = online.components
-    this.#follower = new PublicationFollower({ records, ledger, table, clock, log }, this.#scope)
-    this.#follower.onListed = () => {
+    const { records, ledger, takedowns } = online.components
+    const followerDeps = { records, ledger, mirror: mirrorOf(table, ledger), clock, log }
+    this.#follower = new RecordFollower(followerDeps, { what: 'publications', prefix: publicationPrefix }, this.#scope)
+
+    const hasTakedowns = takedowns.ready()
+    this.#follower.onListed = async () => {
+      await hasTakedowns
       this.#hasListed = true
       this.#listed.resolve()
     }
@@ -123,7 +131,7 @@ export class PublicServer implements Worker, AsyncDisposable {
 
   /** The records of these CIDs have just been written. A copy that has failed is also tried again at once. */
   readAgain(cids: readonly CID[]): void {
-    this.#follower?.readAgain(cids)
+    this.#follower?.readAgain(cids.map(publicationKey))
     for (const cid of cids) this.#table.retry(copyIdOf(cid))
   }
 
@@ -190,22 +198,28 @@ export class PublicServer implements Worker, AsyncDisposable {
     const row = this.#table.get(copyIdOf(cid))
     if (!row?.isPublished) return { kind: 'unknown' }
     if (row.obstacle) return { kind: 'failing', why: row.obstacle.why }
+    if (this.#isDenied(cid)) return { kind: 'failing', why: `it is denied; see '${commands.denyLs()}'` }
     return { kind: row.isQueued ? 'fetching' : 'serving' }
   }
 
   #recordStateOf(cid: CID): RecordState {
     const host = this.#host
-    if (!host || !this.isShown(cid)) return 'absent'
+    if (!host || !this.isShown(cid) || this.#isDenied(cid)) return 'absent'
     if (!host.announcer.isAnnounced(cid)) return 'waiting'
     return host.announcer.renews(cid) ? 'renewed' : 'once'
   }
 
+  #isDenied(cid: CID): boolean {
+    return this.#deps.online.components.takedowns.publicGuard.refuses(cid)
+  }
+
   async #openHost(): Promise<PublicHost> {
     const { config, online } = this.#deps
-    const isShown = (cid: CID): boolean => this.isShown(cid)
+    const { exchange, takedowns } = online.components
+    const isShown = (cid: CID): boolean => this.isShown(cid) && !this.#isDenied(cid)
 
     try {
-      return await openPublicHost({ ...this.#deps, isShown }, config(), online.components.exchange.throttles)
+      return await openPublicHost({ ...this.#deps, isShown, takedowns }, config(), exchange.throttles)
     } catch (error) {
       this.#failure = `public.listen: ${sentenceOf(error)}`
       throw error
@@ -234,5 +248,18 @@ export class PublicServer implements Worker, AsyncDisposable {
     await Promise.all(this.#urgent.values())
     await this.#host?.[Symbol.asyncDispose]()
     await this.#table.flush().catch(logged(this.#deps.log, 'save the state of published content'))
+  }
+}
+
+function mirrorOf(table: CopyTable, ledger: Rights): RecordMirror {
+  return {
+    ids: (after) => table.ids(after),
+    apply(id, found) {
+      const publication = publicationOf(found, ledger)
+      if (publication) table.publish(publication.cid)
+      else table.unpublish(id)
+    },
+    end: (id) => table.unpublish(id),
+    flush: () => table.flush(),
   }
 }

@@ -151,7 +151,8 @@ export class Tickets {
 
       const config = { ...lifecycle.config, announce: [], rendezvous }
       const find = (secret: string) => (secret === terms.secret ? this.#sendOffers.get(secret) : undefined)
-      const hostDeps = { home, config, find, hubs: [], throttles: this.#guest.throttles, clock, random }
+      const { takedowns } = lifecycle.need().components
+      const hostDeps = { home, config, find, takedowns, hubs: [], throttles: this.#guest.throttles, clock, random }
       return await issueOnOwnHost(hostDeps, terms, { signal, scope })
     }
     const sendDeps = { offers: this.#sendOffers, issue, outgoingAt, home, clock, random }
@@ -225,6 +226,7 @@ export class Tickets {
     this.#reception ??= new Reception({
       find: findOffer,
       passwords: links.passwords,
+      takedowns: components.takedowns,
       addresses: () => addressesForGuests(this.#issueDeps(online)),
       // All guests together get the upload share of one stream, so that they cannot crowd out members.
       throttles: { ...throttles, upload: new ThrottleShare({ clock }, throttles.upload) },

@@ -106,5 +106,9 @@ export const others = {
     commands: ['name publish'],
   },
   'announces a CID that is public already': { routes: ['provide'], commands: ['provide'] },
+  'ends the serving of content; denied.slow.test.ts tries that on every way': {
+    routes: ['deny/add', 'deny/rm', 'deny/import'],
+    commands: ['deny add', 'deny rm'],
+  },
   'lists or signs in': { routes: ['link/ls', 'link/kinds', 'publish/ls', 'ui'], commands: [] },
 }

@@ -49,7 +49,7 @@ export async function guestDepsOf(home: Home): Promise<GuestDeps> {
 
 const refusalsBy = ({ name, ended }: OwnerWords): Record<GuestRefusal, [NodeErrorCode, Sentence]> => ({
   unknown: ['LINK_ENDED', `this ticket has ended: ${name} ${ended}`],
-  gone: ['LINK_ENDED', 'what this ticket was made for has been deleted or renamed'],
+  gone: ['LINK_ENDED', 'what this ticket was made for has been deleted, renamed or taken down'],
   'needs password': ['LINK_PASSWORD', advise`this ticket needs a password; give it with ${option('password')}`],
   'wrong password': ['LINK_PASSWORD', 'the password is wrong'],
   guesses: ['LINK_UNAVAILABLE', 'too many passwords were tried; wait a few minutes'],

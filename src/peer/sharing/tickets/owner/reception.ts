@@ -17,6 +17,7 @@ import { receiveGuests } from '../../../../network/p2p/door/forward.ts'
 import { doorLimits } from '../../../../network/p2p/door/limits.ts'
 import type { Host } from '../../../../network/p2p/host.ts'
 import { NodeError } from '../../../home/errors.ts'
+import type { Takedowns } from '../../../node/deny/takedowns.ts'
 import type { PasswordGate } from '../../links/password-gate.ts'
 import { guestLimits, guestTimes } from '../limits.ts'
 import {
@@ -41,6 +42,8 @@ interface ReceptionDeps {
   passwords: Pick<PasswordGate, 'enter'>
   /** Where the guests of lasting links can reach this peer now. */
   addresses?: () => string[]
+  /** Undefined for a `send` without a running peer. */
+  takedowns?: Pick<Takedowns, 'ready' | 'guard'> | undefined
   throttles: Throttles
   clock: Clock
 }
@@ -54,6 +57,7 @@ interface Admitted {
 
 const refusalsByCode: Record<string, GuestRefusal> = {
   LINK_ENDED: 'unknown',
+  CONTENT_DENIED: 'gone',
   REF_NOT_FOUND: 'gone',
   PATH_NOT_FOUND: 'gone',
 }
@@ -135,8 +139,12 @@ export class Reception {
       const root = request.root ?? current
       if (!root.equals(current) && !this.#versions.mayContinue(secret, root)) return await refuse(dialog, 'changed')
 
+      const { takedowns } = this.#deps
+      await takedowns?.ready({ signal })
+
       using version = this.#versions.visit(secret, root, { isCurrent: root.equals(current) })
       await offer.withBlocks(root, { signal }, async (reader, store) => {
+        await takedowns?.guard.requireTree(root, [], { reader, signal })
         const stamp = request.root ? undefined : await stampOf(offer, signal)
         hasAcceptedRequest = true
         const isLasting = offer.deliveries === undefined
@@ -157,7 +165,7 @@ export class Reception {
     sharedBlocks: ShownBlocks,
     { reader, store }: { reader: BlockReader; store: ServedStore },
   ): Promise<void> {
-    const { clock, throttles } = this.#deps
+    const { clock, throttles, takedowns } = this.#deps
 
     const prepare = async (cids: readonly CID[]): Promise<void> => {
       // A guest may get only blocks below the shared root. `decide` walks the DAG to find out which of `cids` are, and
@@ -174,7 +182,7 @@ export class Reception {
     await serveBlocks(dialog.channel, {
       store,
       prepare,
-      mayGet: sharedBlocks.has,
+      mayGet: (cid) => sharedBlocks.has(cid) && !takedowns?.guard.refuses(cid),
       clock,
       held: this.#memoryBudgets,
       upload: throttles.upload,

@@ -15,6 +15,7 @@ import { newSecret } from '../../../../network/p2p/secrets/keys.ts'
 import { keysOf, secretsOf } from '../../../../network/p2p/secrets/secrets.ts'
 import type { Config } from '../../../home/config.ts'
 import type { Home } from '../../../home/home.ts'
+import type { Takedowns } from '../../../node/deny/takedowns.ts'
 import { secretsIn } from '../../../node/join.ts'
 import { PasswordGate } from '../../links/password-gate.ts'
 import { guestTimes } from '../limits.ts'
@@ -28,6 +29,7 @@ interface OwnHostDeps {
   /** The user has chosen the ports. */
   keepsPorts?: boolean
   find: (secret: string) => Offer | undefined
+  takedowns?: Takedowns | undefined
   hubs: readonly PeerInfo[]
   throttles: Throttles
   clock: Clock
@@ -42,11 +44,11 @@ export interface OwnHostOptions extends Abortable {
 }
 
 export async function issueOnOwnHost(deps: OwnHostDeps, terms: TicketTerms, options: OwnHostOptions): Promise<Issued> {
-  const { config, find, hubs, throttles, clock, random } = deps
+  const { config, find, takedowns, hubs, throttles, clock, random } = deps
   const { scope, signal } = options
 
   const host = scope.use(await openHost({ clock, random, log, datastore: memoryTable() }, await hostOptions(deps)))
-  const reception = new Reception({ find, passwords: new PasswordGate({ clock }), throttles, clock })
+  const reception = new Reception({ find, takedowns, passwords: new PasswordGate({ clock }), throttles, clock })
   scope.defer(await reception.open(host, () => hubs))
   host.stayConnected(hubs)
 

@@ -1,21 +1,17 @@
-// Keeps a serving member's table of copies in line with the records of publications. Changes arrive through a watch.
+// Keeps a member's own copy of some records, such as publications, in line with them. Changes arrive through a watch.
 // The records are listed at the start, and afterwards only if the watch may have missed a change.
-import type { CID } from 'multiformats/cid'
-import type { Clock } from '../../../base/clock.ts'
-import { type CountingLog, logged } from '../../../base/failures.ts'
-import { Lru } from '../../../base/lru.ts'
-import { eachOf } from '../../../base/parallel.ts'
-import type { Scope } from '../../../base/scope.ts'
-import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
-import { publicationKey, publicationPrefix } from '../../../content/pins/pin.ts'
-import { isNewer } from '../../../content/records/changes.ts'
-import type { Found, ListedVersions } from '../../../content/records/types.ts'
-import type { Gap } from '../../../content/records/watchers.ts'
-import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
-import type { Components } from '../../node/assemble.ts'
-import type { CopyTable } from './copy-table.ts'
-import { untilWoken } from './copy-worker.ts'
-import { publicationOf } from './record.ts'
+import type { Clock } from '../../base/clock.ts'
+import { type CountingLog, logged } from '../../base/failures.ts'
+import { Lru } from '../../base/lru.ts'
+import { eachOf } from '../../base/parallel.ts'
+import type { Scope } from '../../base/scope.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { isNewer } from '../../content/records/changes.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found, ListedVersions } from '../../content/records/types.ts'
+import type { Gap } from '../../content/records/watchers.ts'
+import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
+import type { Rights } from '../../core/rights.ts'
 
 /**
  * The pause before the next listing. It grows with the number of records, so that listings never take more than a fixed
@@ -31,18 +27,32 @@ const versionsMax = 10_000
 const rereadsMax = 1_000
 const readsAtATime = 16
 
-interface FollowerDeps extends Pick<Components, 'records' | 'ledger'> {
-  table: CopyTable
+/** The member's copy. An ID is what follows the prefix in a key. */
+export interface RecordMirror {
+  /** In ascending order. It may leave out what has changed since the last `flush`. */
+  ids(after: string): Iterable<string>
+  /** Takes the newest version of a record, which may be a removal. */
+  apply(id: string, found: Found): void
+  /** For a record that no longer exists. */
+  end(id: string): void
+  flush(): Promise<void>
+}
+
+interface FollowerDeps {
+  records: Records
+  ledger: Pick<Rights, 'onChange'>
+  mirror: RecordMirror
   clock: Clock
   log: CountingLog
 }
 
-export class PublicationFollower extends WakeableWorker {
-  readonly name = 'following publications'
+export class RecordFollower extends WakeableWorker {
+  readonly name: string
   /** Called after each listing, even one that too few members have answered. */
   onListed = (): void => {}
   readonly #deps: FollowerDeps
-  /** The latest known version of each record, which keeps an outdated answer from reviving a publication. */
+  readonly #prefix: string
+  /** The latest known version of each record, which keeps an outdated answer from reviving one. */
   readonly #versions = new Lru<string, string>(versionsMax)
   readonly #toReread = new Set<string>()
   /** During a listing: the keys of its current page, and those that have changed since that page was requested. */
@@ -50,11 +60,14 @@ export class PublicationFollower extends WakeableWorker {
   #gap: Gap | undefined = 'likely'
   #lastListing = { endedMs: Number.NEGATIVE_INFINITY, recordCount: 0 }
 
-  constructor(deps: FollowerDeps, scope: Scope) {
+  /** `what` names the records, in the plural. */
+  constructor(deps: FollowerDeps, { what, prefix }: { what: string; prefix: string }, scope: Scope) {
     super()
+    this.name = `following ${what}`
     this.#deps = deps
+    this.#prefix = prefix
 
-    scope.defer(deps.records.watch(publicationPrefix, (found) => this.#apply(found)))
+    scope.defer(deps.records.watch(prefix, (found) => this.#apply(found)))
     scope.defer(deps.records.onGap((gap) => this.#noteGap(gap)))
     scope.defer(deps.ledger.onChange(() => this.#noteGap('likely')))
   }
@@ -63,10 +76,10 @@ export class PublicationFollower extends WakeableWorker {
     return `records in the last listing: ${this.#lastListing.recordCount}`
   }
 
-  /** Reads the records of these CIDs soon, in case the watch misses their change. */
-  readAgain(cids: readonly CID[]): void {
+  /** Reads these records soon, in case the watch misses their change. */
+  readAgain(keys: readonly string[]): void {
     if (this.#toReread.size >= rereadsMax) this.#noteGap('likely')
-    else for (const cid of cids) this.#toReread.add(publicationKey(cid))
+    else for (const key of keys) this.#toReread.add(key)
     this.wake()
   }
 
@@ -81,7 +94,7 @@ export class PublicationFollower extends WakeableWorker {
       this.#seenKeys = undefined
     }
 
-    return this.#gap ? { next: 'later', delayMs: Math.max(0, this.#untilListingMs()) } : untilWoken
+    return { next: 'later', delayMs: Math.max(0, this.#untilListingMs()) }
   }
 
   #noteGap(gap: Gap): void {
@@ -100,7 +113,11 @@ export class PublicationFollower extends WakeableWorker {
   async #reread(signal: AbortSignal): Promise<void> {
     const keys = [...this.#toReread]
     this.#toReread.clear()
+    await this.read(keys, signal)
+  }
 
+  /** Like `readAgain`, but now. */
+  async read(keys: readonly string[], signal: AbortSignal): Promise<void> {
     await eachOf(keys, readsAtATime, async (key) => {
       const found = acceptPartial(await this.#deps.records.get(key, { signal }))
       // A read that finds nothing may only have missed the write.
@@ -109,22 +126,22 @@ export class PublicationFollower extends WakeableWorker {
   }
 
   async #list(signal: AbortSignal): Promise<void> {
-    const { records, table, clock, log } = this.#deps
+    const { records, mirror, clock, log } = this.#deps
     this.#gap = undefined
     let recordCount = 0
 
     for (let after: string | undefined = ''; after !== undefined;) {
       this.#seenKeys = new Set()
-      // `#endUnlisted` sees only the copies that have been flushed. A full disk must not keep it from seeing those.
-      await table.flush().catch(logged(log, 'save the state of published content', signal))
+      // `#endUnlisted` sees only the IDs that have been flushed. A full disk must not keep it from seeing those.
+      await mirror.flush().catch(logged(log, `save the state of ${this.name}`, signal))
 
-      const read = await records.listVersions(publicationPrefix, { after, signal })
+      const read = await records.listVersions(this.#prefix, { after, signal })
       const { entries, next }: ListedVersions = acceptPartial(read)
 
       for (const found of entries) this.#apply(found)
       recordCount += entries.length
 
-      // If too few members answered, content that was public stays public until its record is seen.
+      // If too few members answered, what is known stays until its record is seen.
       if (read instanceof Inconclusive) this.#gap ??= 'possible'
       else this.#endUnlisted(after, next)
 
@@ -135,19 +152,18 @@ export class PublicationFollower extends WakeableWorker {
     this.onListed()
   }
 
-  /** Ends the copies in a page's range of keys that have no record, because its removal is long past. */
+  /** Ends the IDs in a page's range of keys that have no record, because its removal is long past. */
   #endUnlisted(after: string, last: string | undefined): void {
-    const { table } = this.#deps
+    const { mirror } = this.#deps
 
-    for (const id of table.ids(after.slice(publicationPrefix.length))) {
-      const key = publicationPrefix + id
+    for (const id of mirror.ids(after.slice(this.#prefix.length))) {
+      const key = this.#prefix + id
       if (last !== undefined && key > last) return
-      if (!this.#seenKeys?.has(key)) table.unpublish(id)
+      if (!this.#seenKeys?.has(key)) mirror.end(id)
     }
   }
 
   #apply(found: Found): void {
-    const { table, ledger } = this.#deps
     const { key, context } = found
     this.#seenKeys?.add(key)
 
@@ -156,8 +172,6 @@ export class PublicationFollower extends WakeableWorker {
     if (context !== known && !isNewer(context, known)) return
     this.#versions.set(key, context)
 
-    const publication = publicationOf(found, ledger)
-    if (publication) table.publish(publication.cid)
-    else table.unpublish(key.slice(publicationPrefix.length))
+    this.#deps.mirror.apply(key.slice(this.#prefix.length), found)
   }
 }

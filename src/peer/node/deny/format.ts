@@ -1,0 +1,162 @@
+// Parses IPFS's compact denylist format: https://specs.ipfs.tech/compact-denylist-format/
+// It also takes what only Kubo's reader does: `+` and `-` for `!`, `/ipld/`, and a path without a root. No I/O.
+import { base58btc } from 'multiformats/bases/base58'
+import type { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { textOf } from '../../../base/bytes.ts'
+import { percentDecoded } from '../../../base/name-bytes.ts'
+import { encodingOf } from '../../../base/text-file.ts'
+import { parseCidInAnyBase } from '../../../core/any-base-cid.ts'
+import { digestOf, sha256Code } from '../../../core/block.ts'
+import { NodeError } from '../../home/errors.ts'
+import { denyLimits } from './limits.ts'
+import { anyRoot, rootOfCid, rootOfName } from './roots.ts'
+
+interface HashRule {
+  kind: 'hash'
+  hashCode: number
+  digest: string
+}
+
+interface PathRule {
+  kind: 'path'
+  /** The `key` of a `PathRoot`, or `anyRoot`. */
+  root: string
+  cid?: CID
+  path: string
+  isPrefix: boolean
+}
+
+export type Rule = (HashRule | PathRule) & { isException: boolean }
+
+export interface ListLine {
+  number: number
+  text: string
+  /** Undefined for a line that is not a rule. */
+  rule: Rule | undefined
+}
+
+/** One rule without its hints. Undefined if it is invalid. */
+export function parseRule(text: string): Rule | undefined {
+  const isException = /^[!+-]/.test(text)
+  const item = isException ? text.slice(1) : text
+  // U+FFFD stands for bytes in another encoding.
+  if (!item.startsWith('/') || /[\s\p{Cc}\ufffd]/u.test(item)) return undefined
+
+  try {
+    const rule = item.startsWith('//') ? parseDoubleHash(item.slice(2)) : parsePath(item)
+    return rule && { ...rule, isException }
+  } catch {
+    // Invalid base 58, multihash or percent-encoding.
+    return undefined
+  }
+}
+
+function parseDoubleHash(text: string): HashRule | undefined {
+  if (/^[\da-f]{64}$/i.test(text))
+    return { kind: 'hash', hashCode: sha256Code, digest: Buffer.from(text, 'hex').toString('latin1') }
+  if (text.length > denyLimits.rootCharactersMax) return undefined
+
+  const { code, digest } = Digest.decode(base58btc.baseDecode(text))
+  const canCompute = digest.length > 0 && digestOf(code, new Uint8Array())?.length === digest.length
+  return canCompute ? { kind: 'hash', hashCode: code, digest: textOf(digest) } : undefined
+}
+
+function parsePath(item: string): PathRule | undefined {
+  const isPrefix = item.endsWith('*')
+  const [, namespace = '', name = '', ...names] = (isPrefix ? item.slice(0, -1) : item).split('/')
+  const ruleAt = (root: string, below: string[]): PathRule => {
+    const path = below.filter(Boolean).map(percentDecoded).join('/')
+    return { kind: 'path', root, path, isPrefix }
+  }
+  if (name.length > denyLimits.rootCharactersMax) return undefined
+
+  if (namespace === 'ipns') {
+    const root = rootOfName(name)
+    return root && ruleAt(root.key, names)
+  }
+
+  const cid = parseCidInAnyBase(name)
+  if (namespace === 'ipfs' || namespace === 'ipld') return cid && { ...ruleAt(rootOfCid(cid).key, names), cid }
+
+  // A CID or a key shows a mistyped namespace.
+  const isMistyped = /^ip[fn]s$/i.test(namespace) || cid !== undefined || parseCidInAnyBase(namespace) !== undefined
+  return namespace === '' || isMistyped ? undefined : ruleAt(anyRoot, [namespace, name, ...names])
+}
+
+/** Yields the lines of a list that are neither header, comment nor empty, in batches. Throws REQUEST_INVALID. */
+export async function* parseList(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<ListLine[]> {
+  // The first lines wait here until it is known whether they are a header.
+  let beginning: ListLine[] | undefined = []
+  let beginningLength = 0
+  let number = 0
+
+  for await (const texts of linesIn(bytes)) {
+    let batch: ListLine[] = []
+
+    for (const untrimmed of texts) {
+      const text = untrimmed.trim()
+      number++
+      beginningLength += untrimmed.length + 1
+
+      if (beginning && text === '---') {
+        requireHeader(beginning)
+        beginning = undefined
+      } else if (text !== '' && !text.startsWith('#')) {
+        const waiting = beginning ?? batch
+        waiting.push({ number, text, rule: ruleIn(text) })
+      }
+
+      if (beginning && beginningLength > denyLimits.headerCharactersMax) {
+        batch = beginning
+        beginning = undefined
+      }
+    }
+    yield batch
+  }
+
+  if (beginning) yield beginning
+}
+
+/** Only hints or a comment may follow a rule. Anything else shows a path whose spaces are not encoded. */
+function ruleIn(line: string): Rule | undefined {
+  const [item = '', ...hints] = line.replace(/\s#.*/s, '').trimEnd().split(/\s+/)
+  return hints.every((hint) => /.[:=]/.test(hint)) ? parseRule(item) : undefined
+}
+
+function requireHeader(lines: readonly ListLine[]): void {
+  const misplaced = lines.find(({ rule }) => rule !== undefined)
+  if (misplaced)
+    throw invalidList(`line ${misplaced.number} is a rule, but the '---' below makes it part of the header`)
+
+  for (const { text } of lines) {
+    const version = /^version:\s*["']?(\d+)/.exec(text)?.[1]
+    if (version !== undefined && version !== '1') throw invalidList(`it has version ${version}, and only 1 is known`)
+  }
+}
+
+/** A batch has the lines of at most `sliceBytes`, so that the caller can take breaks. */
+async function* linesIn(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string[]> {
+  const sliceBytes = 65_536
+  let decoder: TextDecoder | undefined
+  let rest = ''
+
+  for await (const piece of bytes) {
+    decoder ??= new TextDecoder(encodingOf(piece))
+
+    for (let at = 0; at < piece.length; at += sliceBytes) {
+      const text = rest + decoder.decode(piece.subarray(at, at + sliceBytes), { stream: true })
+      // A carriage return at the end stays in `rest`, because a line feed may follow.
+      const lines = text.split(/\r?\n|\r(?!$)/)
+      rest = lines.pop()!
+      if (rest.length > denyLimits.lineCharactersMax) throw invalidList('it has a line of over 2 MiB')
+      yield lines
+    }
+  }
+
+  yield [rest + (decoder?.decode() ?? '')]
+}
+
+export function invalidList(why: string): NodeError {
+  return new NodeError('REQUEST_INVALID', `the denylist cannot be used: ${why}`)
+}

@@ -1,0 +1,90 @@
+// The rules of one denylist, indexed by their hashes: a lookup costs the same with half a million, and the text is not
+// kept. The last rule that matches decides. Pure.
+import { textOf } from '../../../base/bytes.ts'
+import { digestOf, sha256Code, sha256Text } from '../../../core/block.ts'
+import type { Rule } from './format.ts'
+import { anyRoot, type ContentPath, type PathRoot } from './roots.ts'
+
+export type Verdict = 'denied' | 'excepted'
+
+/** The same for a rule and its exception, and for all their spellings. */
+export function keyOfRule(rule: Rule): string {
+  return rule.kind === 'hash' ? rule.digest : keyOfPath(rule.root, rule.path, rule.isPrefix)
+}
+
+function keyOfPath(root: string, path: string, isPrefix: boolean): string {
+  return sha256Text(`${isPrefix ? '*' : '='}${root.length} ${root}${path}`)
+}
+
+/** A small integer, which takes no memory of its own in a set. Roots may share one. */
+function tagOf(root: string): number {
+  return Buffer.from(sha256Text(root), 'latin1').readUIntBE(0, 3)
+}
+
+export class RuleSet {
+  /** By key, the position of the last rule. It is negative for an exception. */
+  readonly #positions = new Map<string, number>()
+  readonly #prefixLengths = new Set<number>()
+  readonly #hashCodes = new Set<number>()
+  readonly #rootsWithPaths = new Set<number>()
+  #hasPlainRules = false
+  #hasRulesForAnyRoot = false
+  #count = 0
+
+  add(rule: Rule): void {
+    const position = ++this.#count
+    const signed = rule.isException ? -position : position
+    this.#positions.set(keyOfRule(rule), signed)
+
+    if (rule.kind === 'hash') {
+      this.#hashCodes.add(rule.hashCode)
+      return
+    }
+
+    // Kubo reads a plus sign as a space, and the specification does not.
+    if (rule.path.includes('+'))
+      this.#positions.set(keyOfRule({ ...rule, path: rule.path.replaceAll('+', ' ') }), signed)
+
+    this.#hasPlainRules = true
+    if (rule.isPrefix) this.#prefixLengths.add(rule.path.length)
+    if (rule.root === anyRoot) this.#hasRulesForAnyRoot = true
+    else if (rule.path !== '') this.#rootsWithPaths.add(tagOf(rule.root))
+  }
+
+  verdictOn(asked: ContentPath): Verdict | undefined {
+    let last = 0
+    for (const key of this.#keysOf(asked)) {
+      const position = this.#positions.get(key) ?? 0
+      if (Math.abs(position) > Math.abs(last)) last = position
+    }
+
+    if (last === 0) return undefined
+    return last > 0 ? 'denied' : 'excepted'
+  }
+
+  /** False if no rule names a path below this root. A double hash may name any. */
+  mayMatchBelow(root: PathRoot): boolean {
+    return this.#hashCodes.size > 0 || this.#hasRulesForAnyRoot || this.#rootsWithPaths.has(tagOf(root.key))
+  }
+
+  /** The keys of all rules that would match. */
+  #keysOf({ root, path }: ContentPath): string[] {
+    const keys = this.#hasPlainRules ? this.#plainKeysOf(root.key, path) : []
+    if (this.#hasRulesForAnyRoot && path !== '') keys.push(...this.#plainKeysOf(anyRoot, path))
+
+    for (const code of this.#hashCodes) {
+      const modern = path === '' ? root.modern() : `${root.modern()}/${path}`
+      if (code === sha256Code) keys.push(sha256Text(modern), sha256Text(`${root.legacy()}/${path}`))
+      else keys.push(textOf(digestOf(code, Buffer.from(modern))!))
+    }
+    return keys
+  }
+
+  #plainKeysOf(root: string, path: string): string[] {
+    const keys = [keyOfPath(root, path, false)]
+    for (const length of this.#prefixLengths)
+      if (length <= path.length) keys.push(keyOfPath(root, path.slice(0, length), true))
+
+    return keys
+  }
+}

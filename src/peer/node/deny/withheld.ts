@@ -1,0 +1,189 @@
+// The blocks that strangers do not get by their CIDs: those at which the rules stop a survey of the served content, and
+// those below them, unless served content has them too. The set is stored, so that it holds from the start.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { Breaks } from '../../../base/breaks.ts'
+import { textOf } from '../../../base/bytes.ts'
+import { chunksOf } from '../../../base/parallel.ts'
+import { Turns } from '../../../base/turns.ts'
+import { impliedBytes, keyOfBlock, sha256Text } from '../../../core/block.ts'
+import { dhtKeys } from '../../../core/dht-key.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Table, TableOperation } from '../../../core/ports.ts'
+import { keyOfNode } from '../../../core/walk.ts'
+import type { DenyRules } from './rules.ts'
+import { readNode, Survey, type SurveyDeps } from './survey.ts'
+
+interface WithheldDeps extends SurveyDeps {
+  rules: SurveyDeps['rules'] & Pick<DenyRules, 'isEmpty' | 'namedCids' | 'missingLists'>
+  table: Table
+  servedRoots(): Iterable<CID>
+}
+
+/** By `keyOfBlock`. */
+type Blocks = Map<string, CID>
+
+export class WithheldBlocks {
+  /** Called when `refresh` has work. */
+  onStale = (): void => {}
+  readonly #deps: WithheldDeps
+  readonly #turns = new Turns()
+  #blocks: Blocks = new Map()
+  #dhtKeys = new Set<string>()
+  /** The keys of the blocks that would be withheld if served content did not have them. */
+  #shared = new Set<string>()
+  /** Denied blocks that were found outside the served content. */
+  readonly #noticed: Blocks = new Map()
+  /** The served content may have changed while no peer ran. */
+  #isStale = true
+  #isSearching = false
+
+  constructor(deps: WithheldDeps) {
+    this.#deps = deps
+    const stored = Array.from(deps.table.range({}), ([, value]) => CID.decode(Uint8Array.from(value)))
+    this.#use(new Map(stored.map((cid) => [keyOfBlock(cid), cid])))
+  }
+
+  has(cid: CID): boolean {
+    return this.#blocks.size > 0 && this.#blocks.has(keyOfBlock(cid))
+  }
+
+  hasDhtKey(key: Uint8Array): boolean {
+    return this.#dhtKeys.size > 0 && this.#dhtKeys.has(textOf(key))
+  }
+
+  /** True if the rules are known to match nothing in the served content. */
+  get isClear(): boolean {
+    return this.#blocks.size + this.#shared.size === 0 && !this.#isStale && !this.#isSearching
+  }
+
+  invalidate(): void {
+    this.#isStale = true
+    this.onStale()
+  }
+
+  /** For a stored block that a rule denies. What is below it will be withheld even if it is only cached. */
+  notice(cid: CID): void {
+    if (this.has(cid) || this.#noticed.has(keyOfBlock(cid))) return
+
+    this.#noticed.set(keyOfBlock(cid), cid)
+    this.invalidate()
+  }
+
+  /** Call it for a new served root. It surveys only that root, unless the root has something that is denied or withheld. */
+  async admit(root: CID, { signal }: Abortable): Promise<void> {
+    if (this.#deps.rules.isEmpty) return
+
+    let changesSet = false
+    const onDenied = (cid: CID): void => {
+      changesSet ||= !this.has(cid) && !this.#shared.has(keyOfBlock(cid))
+    }
+    const onServed = (cid: CID): void => {
+      changesSet ||= this.has(cid)
+    }
+    // A running search may have passed this root.
+    if (this.#isSearching) this.invalidate()
+    await new Survey(this.#deps, { onDenied, onServed, signal }).visit(root)
+    if (!changesSet) return
+
+    this.invalidate()
+    await this.refresh({ signal })
+  }
+
+  /** Call it when a root is no longer served. */
+  release(): void {
+    if (this.#shared.size > 0 || this.#isSearching) this.invalidate()
+  }
+
+  /** Resolves when the set reflects all earlier changes, durably. */
+  refresh(options: Abortable): Promise<void> {
+    return this.#turns.run(async () => {
+      if (!this.#isStale) return
+      this.#isStale = false
+      this.#isSearching = true
+
+      try {
+        await this.#replace(await this.#search(options))
+      } catch (error) {
+        this.invalidate()
+        throw error
+      } finally {
+        this.#isSearching = false
+      }
+    })
+  }
+
+  async #search({ signal }: Abortable): Promise<Blocks> {
+    const { rules, servedRoots } = this.#deps
+    if (rules.isEmpty) {
+      this.#shared.clear()
+      return new Map()
+    }
+
+    const known = [...rules.namedCids(), ...this.#blocks.values(), ...this.#noticed.values()]
+    let stops = known.filter((cid) => rules.verdictOnBlock(cid) === 'denied')
+    const below: Blocks = new Map()
+    const expanded = new Set<string>()
+    const shared = new Set<string>()
+
+    // A second survey is needed only if the first one stops at a block that was not known to be denied.
+    do {
+      await this.#addBelow(stops, { below, expanded, signal })
+      stops = []
+
+      const onDenied = (cid: CID): void => {
+        if (!expanded.has(keyOfNode(cid))) stops.push(cid)
+      }
+      const onServed = (cid: CID): void => {
+        if (below.has(keyOfBlock(cid))) shared.add(keyOfBlock(cid))
+      }
+      const survey = new Survey(this.#deps, { onDenied, onServed, signal })
+      for (const root of servedRoots()) await survey.visit(root)
+    } while (stops.length > 0)
+
+    for (const key of shared) below.delete(key)
+    this.#shared = shared
+    return below
+  }
+
+  async #addBelow(
+    roots: readonly CID[],
+    { below, expanded, signal }: Abortable & { below: Blocks; expanded: Set<string> },
+  ): Promise<void> {
+    const { reader, rules, clock } = this.#deps
+    const breaks = new Breaks(clock)
+    const pending = [...roots]
+
+    for (let cid = pending.pop(); cid; cid = pending.pop()) {
+      if (expanded.has(keyOfNode(cid))) continue
+      expanded.add(keyOfNode(cid))
+      if (rules.verdictOnBlock(cid) === 'excepted') continue
+
+      // Whoever has such a CID has its bytes.
+      if (!impliedBytes(cid)) below.set(keyOfBlock(cid), cid)
+      for (const link of (await readNode(reader, cid, { signal }))?.links ?? []) pending.push(link)
+      await breaks.due({ signal })
+    }
+  }
+
+  async #replace(found: Blocks): Promise<void> {
+    const { table, rules } = this.#deps
+    // A list that cannot be read may be the reason for any block.
+    const blocks = rules.missingLists().length > 0 ? new Map([...this.#blocks, ...found]) : found
+
+    const rows = new Map(Array.from(blocks, ([key, cid]) => [sha256Text(key, 'hex'), cid.bytes]))
+    const changes: TableOperation[] = []
+    for (const [row] of table.range({})) if (!rows.delete(row)) changes.push({ delete: row })
+    for (const [put, value] of rows) changes.push({ put, value })
+
+    // A full disk must not keep a takedown from taking effect.
+    this.#use(blocks)
+    for (const key of this.#noticed.keys()) if (blocks.has(key)) this.#noticed.delete(key)
+    for (const batch of chunksOf(changes, limits.tableBatchMax)) await table.write(batch)
+  }
+
+  #use(blocks: Blocks): void {
+    this.#blocks = blocks
+    this.#dhtKeys = new Set([...blocks.values()].flatMap(({ multihash }) => dhtKeys(multihash).map(textOf)))
+  }
+}
