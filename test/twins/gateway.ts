@@ -81,6 +81,7 @@ export function gatewayAt(
   // Only what the gateway uses of a peer.
   const reading = {
     dnslinks,
+    takedowns: async () => undefined,
     isHere: (cid: CID) => blocks.has(cid),
     run: (ref: string, _reason: string, { signal }: { signal: AbortSignal }, work: (...given: unknown[]) => unknown) =>
       work(content, parseRef(pathOf(ref)), signal),

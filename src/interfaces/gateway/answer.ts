@@ -18,6 +18,7 @@ import { hasToken } from '../http/listen.ts'
 import { isLoopbackClient as isThisMachine, type TrustedProxies } from '../http/request-rate.ts'
 import { type Listener, refusalOf } from './access.ts'
 import { freshSecondsOf, recordSeconds, withCacheKeys } from './caching.ts'
+import { Denial } from './denial.ts'
 import { gatewayTimes } from './limits.ts'
 import {
   type Address,
@@ -36,7 +37,7 @@ import { type ContentRequest, mediaTypes, parseContentRequest } from './request.
 const contentReplies = lazy(() => import('./content.ts'))
 
 export interface AnswerDeps {
-  reading: Pick<Reading, 'isHere' | 'dnslinks'> & {
+  reading: Pick<Reading, 'isHere' | 'dnslinks' | 'takedowns'> & {
     run(
       ref: string,
       reason: string,
@@ -155,6 +156,9 @@ async function serve(
   const { kind, format } = asked
   const isPublic = network === 'open' && kind !== 'name'
 
+  const takedowns = await reading.takedowns({ signal })
+  const denial = takedowns && new Denial(network === 'open' ? takedowns.publicGuard : takedowns.guard, asked)
+
   const redirect = redirectFor(asked, address, domain)
   if (redirect) return await send(redirect)
 
@@ -171,12 +175,23 @@ async function serve(
 
   await reading.run(ref, 'gateway', options, async (stored, resolved, signal) => {
     const served = network === 'open' && mayServe ? onlyServed(stored, resolved.root, mayServe) : stored
-    const content = budgeted(served, readAhead)
+    const content = budgeted(denial?.enter(resolved, served) ?? served, readAhead)
 
-    const isHere = (cid: CID) => reading.isHere(cid)
+    const isHere = (cid: CID) => reading.isHere(cid) && !denial?.refuses(cid)
     const atMs = clock.nowMs()
     const freshSeconds = freshSecondsOf(kind, resolved.ipnsNames, atMs)
-    const context = { asked, headers: request.headers, content, ways, isHere, freshSeconds, isPublic, atMs, signal }
+    const context = {
+      asked,
+      headers: request.headers,
+      content,
+      ways,
+      denial,
+      isHere,
+      freshSeconds,
+      isPublic,
+      atMs,
+      signal,
+    }
 
     const { replyTo } = await contentReplies()
     const reply = await replyTo(context, resolved)

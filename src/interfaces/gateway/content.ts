@@ -44,6 +44,8 @@ export async function replyTo(originalContext: RequestContext, ref: Ref): Promis
       context.asked.format === 'car'
         ? await resolvePath(recordingReader(context.content, pathBlocks), ref, { signal: context.signal })
         : await context.ways.resolve(context, ref)
+    await context.denial?.requireTarget(target, { isTree: asksForTree(context.asked), signal: context.signal })
+
     return await replyWith(context, target, pathBlocks, ref.path.at(-1))
   } catch (error) {
     if (!mayApplyRedirects(context, error)) throw error
@@ -52,6 +54,11 @@ export async function replyTo(originalContext: RequestContext, ref: Ref): Promis
     if (redirectsReply) return redirectsReply
     throw error
   }
+}
+
+function asksForTree(asked: RequestContext['asked']): boolean {
+  if (asked.format === 'car') return carOptionsOf(asked).scope === 'all'
+  return asked.format === 'tar' || asked.format === 'zip'
 }
 
 /** A site with its own origin can handle missing paths in its `_redirects` file. */

@@ -6,6 +6,7 @@ import type { Resolved } from '../../content/files/read/resolve.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { filenameParameters, matchesIfNoneMatch } from '../http/content-headers.ts'
 import { type Bytes, rangeOf } from '../http/ranges.ts'
+import type { Denial } from './denial.ts'
 import { pagePolicy } from './page.ts'
 import type { PathCache } from './path-cache.ts'
 import type { ContentRequest } from './request.ts'
@@ -17,6 +18,7 @@ export interface RequestContext {
   content: BlockReader
   /** Resolves paths, with a cache. */
   ways: PathCache
+  denial?: Denial | undefined
   /** Whether a block is available locally. */
   isHere(cid: CID): boolean
   /** How long the response may be cached if it was requested by a mutable name; undefined for a CID. */

@@ -23,6 +23,7 @@ import { contentOf } from '../ground/reading/content.ts'
 import { refusePrivateBlock } from '../ground/reading/read-rules.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
 import { NodeError } from '../home/errors.ts'
+import { onlyLinked } from '../node/link-blocks.ts'
 import { nameAt } from '../node/named-content.ts'
 import { notPublic } from '../node/public-pins.ts'
 import type { DeployCall } from './deps.ts'
@@ -333,6 +334,8 @@ export async function provide(context: RpcContext, path: string): Promise<void> 
 
   const { host, components } = deps.needOnline()
   if (components.publicPins?.hasBlock(root) === false) throw notPublic(root)
+  if (components.linkBlocks?.mayServe(root) === false) throw onlyLinked(root)
+  if (components.isAlone) components.takedowns.publicGuard.requireBlock(root)
 
   const { dht } = host
   const key = root.multihash.bytes

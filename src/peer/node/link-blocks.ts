@@ -34,6 +34,10 @@ function parseRow(row: Uint8Array): { cid: CID; witness: CID | undefined } {
   return { cid, witness: rest.length > 0 ? CID.decode(rest) : undefined }
 }
 
+export function onlyLinked(cid: CID): NodeError {
+  return new NodeError('NOT_PROVIDED', `${cid} is not public: it is the content of a link, and is not pinned`)
+}
+
 export class LinkBlocks {
   readonly #deps: LinkBlocksDeps
   readonly #table: Table
@@ -106,8 +110,7 @@ export class LinkBlocks {
     }
 
     const provide: Announcer['provide'] = async (cid, options) => {
-      if (!this.mayServe(cid))
-        throw new NodeError('NOT_PROVIDED', `${cid} is not public: it is the content of a link, and is not pinned`)
+      if (!this.mayServe(cid)) throw onlyLinked(cid)
 
       await announcer.provide(cid, options)
     }

@@ -62,8 +62,8 @@ export function createLocalPeer(ports: PeerPorts, config: Config, opened: Scope)
     importKubo: (url, options = {}) =>
       parts.operations.run(options, async (signal) => {
         const { importFromKubo } = await import('../kubo/import/import.ts')
-        const { ipns, wait, publishList } = peer
-        return await importFromKubo({ ...rpc.deps, rpc, ipns, wait, publishList }, url, { ...options, signal })
+        const { ipns, deny, wait, publishList } = peer
+        return await importFromKubo({ ...rpc.deps, rpc, ipns, deny, wait, publishList }, url, { ...options, signal })
       }),
 
     get rpc() {

@@ -53,6 +53,7 @@ export async function openLinks() {
       : parseRef(ref.replace(/^photos/, String(state.photos)))
   type Work = (...given: unknown[]) => unknown
   const reading = {
+    takedowns: async () => undefined,
     isHere: (cid: CID) => blocks.has(cid),
     run: async (ref: string, _why: string, { signal }: { signal: AbortSignal }, work: Work) =>
       work(content, refOf(ref), signal),

@@ -1,7 +1,7 @@
 // `import --from-kubo` against a real Kubo, with faults between the two.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { buffer, text } from 'node:stream/consumers'
@@ -9,7 +9,7 @@ import { describe, test } from 'node:test'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { parseIpnsName } from '../../../src/core/ipns-name.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
-import { addText, homesFor, open } from '../../network/open/homes.ts'
+import { addText, atGateway, homesFor, open } from '../../network/open/homes.ts'
 import { startKubo, withoutKubo } from '../../network/open/kubo.ts'
 import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
 import { Program } from '../../twins/program.ts'
@@ -308,6 +308,23 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     }
   })
 
+  test('the denylists come before the content, also without the option for the repository', async (t) => {
+    await using kubo = await emptyKubo()
+    const site = await kubo.add('taken down', '--wrap-with-directory')
+    await mkdir(join(kubo.repo, 'denylists'))
+    await writeFile(join(kubo.repo, 'denylists/own.deny'), `no rule\n/ipfs/${site}/content\n`)
+    const { start } = await homesFor(t)
+    const peer = await start('open', { ...open, gateway: '127.0.0.1:0' })
+
+    await peer.importKubo(kubo.url, { dryRun: true })
+    assert.deepEqual(await Array.fromAsync(peer.deny.list()), [])
+
+    const { notes, copied } = await peer.importKubo(kubo.url)
+    assert.match(notes[0], /own\.deny, with 1 rule; left out 1 invalid line/)
+    const { cid: file } = await peer.stat(`${site}/content`)
+    assert.deepEqual([copied, await atGateway(peer, site), await atGateway(peer, file)], [1, 200, 410])
+  })
+
   test("a private swarm's content becomes public only with a confirmation", async (t) => {
     await using kubo = await emptyKubo()
     await kubo.add('for the swarm', '--pin-name', 'secret')
@@ -319,7 +336,9 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     // Without its repository, a node shows that it is public by the greeting of its swarm port.
     const hiding = (hidden) =>
       proxyTo(t, kubo, (command, _, body) => (hidden.includes(command) ? Buffer.from('{}') : body))
-    assert.deepEqual((await openPeer.importKubo(await hiding(['repo/stat']), { dryRun: true })).notes, [])
+    const { notes } = await openPeer.importKubo(await hiding(['repo/stat']), { dryRun: true })
+    assert.equal(notes.length, 1)
+    assert.match(notes[0], /denylists cannot be read/)
     await assert.rejects(openPeer.importKubo(await hiding(['repo/stat', 'id'])), needsYes)
 
     await writeFile(join(kubo.repo, 'swarm.key'), 'a key')

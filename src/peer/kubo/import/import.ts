@@ -11,7 +11,7 @@ import { eachOf } from '../../../base/parallel.ts'
 import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { FingerprintSet, seededHash } from '../../../content/store/mark-sets.ts'
 import { type Block, keyOfBlock } from '../../../core/block.ts'
-import { requireRight } from '../../../core/rights.ts'
+import { may, requireRight } from '../../../core/rights.ts'
 import { holdersPossible } from '../../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -23,6 +23,7 @@ import { KuboClient, parseRpcUrl } from './client.ts'
 import { readClusterState } from './cluster-state.ts'
 import { PinCopier } from './copy-pin.ts'
 import { faultOf } from './dag-reader.ts'
+import { moveDenylists } from './denylists.ts'
 import { countOtherBlocks, inventoryOf, leftPin } from './inventory.ts'
 import { moveKeys, strandedNames } from './keys.ts'
 import { importLimits } from './limits.ts'
@@ -32,7 +33,7 @@ import { type Swarm, swarmOf } from './swarm.ts'
 
 export interface ImportDeps
   extends Pick<RpcDeps, 'store' | 'linksOf' | 'pinning' | 'publishing' | 'needOnline' | 'ipnsKeys' | 'clock'>,
-    Pick<Peer, 'ipns' | 'wait' | 'publishList'> {
+    Pick<Peer, 'ipns' | 'deny' | 'wait' | 'publishList'> {
   rpc: Rpc
 }
 
@@ -57,6 +58,13 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   const node = { kubo, peerId, addresses, repo, clock: deps.clock }
   const swarm = isPublic && !yes ? await swarmOf(node, { signal }) : 'public'
   if (swarm !== 'public' && !dryRun) throw new NodeError('CONFIRMATION_NEEDED', swarmWarning(swarm))
+
+  // An open peer serves each block as soon as it is stored, so the denylists come first.
+  const mayDeny = isAlone || may(ledger, members.self, 'deny')
+  const listNotes = await moveDenylists(
+    { ...deps, kubo, peerId },
+    { repo: options.repo, isPublic, mayDeny, dryRun, signal },
+  )
 
   const holders = isAlone ? undefined : holdersPossible(deps.pinning(), undefined)
   const existing = await existingPins(deps, { signal })
@@ -98,7 +106,13 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
     ...(unpinnedBlocks !== undefined && { unpinnedBlocks }),
     lackingCopies,
     unserved,
-    notes: [...notesOn({ swarm, hasExpiry, publishes }), ...notesOnClusterPins(clusterPins), ...treeNotes, ...notes],
+    notes: [
+      ...notesOn({ swarm, hasExpiry, publishes }),
+      ...notesOnClusterPins(clusterPins),
+      ...listNotes,
+      ...treeNotes,
+      ...notes,
+    ],
     complete: !dryRun && lackingCopies === 0 && unserved === 0 && left.every(({ kind }) => kind === 'expired'),
   }
 }

@@ -2,11 +2,14 @@
 import { access, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { base32 } from 'multiformats/bases/base32'
+import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { NodeError } from '../../home/errors.ts'
+import type { KuboClient } from './client.ts'
 import { importLimits } from './limits.ts'
 
 export interface KuboRepo {
+  path: string
   hasSwarmKey: boolean
   /** A key in the format of `ipfs key export`. */
   readKey(name: string): Promise<Uint8Array>
@@ -25,7 +28,16 @@ export async function openRepo(path: string, peerId: string): Promise<KuboRepo> 
     return await readSmallFile(join(path, 'keystore', `key_${base32.baseEncode(Buffer.from(name))}`))
   }
 
-  return { hasSwarmKey: await exists(join(path, 'swarm.key')), readKey }
+  return { path, hasSwarmKey: await exists(join(path, 'swarm.key')), readKey }
+}
+
+/** The repository at the path that Kubo reports, if it runs on this machine. */
+export async function namedRepo(
+  { kubo, peerId }: { kubo: KuboClient; peerId: string },
+  options: Abortable,
+): Promise<KuboRepo> {
+  const { RepoPath: path } = await kubo.one('repo/stat', {}, options)
+  return await openRepo(String(path), peerId)
 }
 
 async function identityIn(path: string): Promise<{ PeerID?: unknown; PrivKey?: unknown } | undefined> {

@@ -7,7 +7,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { socketSettings } from '../../../base/outgoing.ts'
 import type { KuboClient } from './client.ts'
 import { importLimits } from './limits.ts'
-import { type KuboRepo, openRepo } from './repo.ts'
+import { type KuboRepo, namedRepo } from './repo.ts'
 
 export type Swarm = 'public' | 'private' | 'unknown'
 
@@ -39,12 +39,6 @@ export async function swarmOf(deps: SwarmDeps, options: Abortable): Promise<Swar
   const probe = (signal: AbortSignal) => greetsInPlainText(where, signal)
   const isPlain = await withDeadline(clock, importLimits.probeMs, 'probing Kubo', probe, options).catch(noEvidence)
   return isPlain ? 'public' : 'unknown'
-}
-
-/** The repository at the path that Kubo reports, if it runs on this machine. */
-async function namedRepo({ kubo, peerId }: SwarmDeps, options: Abortable): Promise<KuboRepo> {
-  const { RepoPath: path } = await kubo.one('repo/stat', {}, options)
-  return await openRepo(String(path), peerId)
 }
 
 /** A libp2p listener begins with the name of its negotiation protocol. In a private swarm, that is encrypted too. */

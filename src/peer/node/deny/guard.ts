@@ -107,13 +107,7 @@ export class DenyGuard {
 
   /** Checks each block as it is read, so that a takedown also ends a running download. */
   reader(content: BlockReader): BlockReader {
-    const { requireBlock } = this
-    const guarded: BlockReader = { get: async (cid, options) => await content.get(requireBlock(cid), options) }
-
-    if (content.use) guarded.use = async (cid, work, options) => await content.use!(requireBlock(cid), work, options)
-    if (content.fetchAll)
-      guarded.fetchAll = async (roots, options) => await content.fetchAll!(roots.map(requireBlock), options)
-    return guarded
+    return { get: async (cid, options) => await content.get(this.requireBlock(cid), options) }
   }
 
   #requirePaths(paths: readonly ContentPath[]): void {

@@ -138,17 +138,18 @@ async function importList(
 ): Promise<DenyChange> {
   using lease = deps.store.lease('deny import')
   const { cid, rules, skipped } = await storeList({ ...deps, lease }, bytesOf(source), { skipInvalid, signal })
-  // A download that has failed must not end the takedowns of the list that it would replace.
-  if (rules === 0)
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `nothing was imported, because the list has no rules${skipped ? `; ${skipped}` : ''}`,
-    )
 
   const listName = name?.trim() || (typeof source === 'string' ? basename(source) : cid.toString())
   const earlier = acceptPartial(await listEntries(deps, signal)).find(
     ({ entry }) => entry.kind === 'list' && entry.name === listName,
   )?.entry
+  // A download that has failed must not end the takedowns of the list that it would replace.
+  if (rules === 0 && earlier?.kind === 'list' && earlier.rules > 0)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      advise`the new list has no rules, so '${listName}' stays; '${commands.denyRm(listName)}' removes it`,
+    )
+
   const notes = skipped ? [skipped] : []
   if (earlier?.kind === 'list' && !earlier.cid.equals(cid))
     notes.push(`this replaces the earlier list '${listName}', which had ${earlier.rules} rules`)

@@ -32,7 +32,7 @@ export interface ShownContent {
 interface PublishedReadingDeps {
   store: BlockStore
   operations: Operations
-  reading: Pick<Reading, 'dnslinks'>
+  reading: Pick<Reading, 'dnslinks' | 'takedowns'>
   publicNames: Pick<PublicNames, 'recordOf'>
   shown(): ShownContent | undefined
   /** Like `shown`, but waits for a replacement that has begun. */
@@ -54,6 +54,8 @@ export class PublishedReading implements BlockReader {
     return this.#deps.reading.dnslinks
   }
 
+  readonly takedowns: Reading['takedowns'] = (options) => this.#deps.reading.takedowns(options)
+
   /** Whether a block is published. */
   isHere(cid: CID): boolean {
     if (this.#deps.shown()?.isShown(cid)) return true
@@ -74,10 +76,13 @@ export class PublishedReading implements BlockReader {
     }
   }
 
-  /** Undefined if the name is not served. */
+  /** Undefined if the name is not served. Throws CONTENT_DENIED. */
   ipns(name: PeerId, options: Abortable = {}): Promise<IpnsRecord | undefined> {
     const { operations, publicNames, settled } = this.#deps
     return operations.run(options, async (signal) => {
+      const takedowns = await this.takedowns({ signal })
+      takedowns?.publicGuard.requireName(name)
+
       const shown = await settled()
       const record = publicNames.recordOf(name) ?? (await shown?.recordOf?.(name, signal))
       if (record) return record
@@ -89,6 +94,8 @@ export class PublishedReading implements BlockReader {
 
   /** Only this peer's own host in the open network. */
   async *providers(cid: CID, options: Abortable = {}): AsyncGenerator<Provider> {
+    if ((await this.takedowns(options))?.publicGuard.refuses(cid)) return
+
     const host = (await this.#isPublished(cid, options)) ? this.#host() : undefined
     if (host) yield { ...host, via: 'own' }
   }

@@ -33,7 +33,7 @@ export interface ServingDeps
   operations: Operations
   lifecycle: OnlineLifecycle
   publicNames: Pick<PublicNames, 'announceIn' | 'recordOf'>
-  reading: Pick<Reading, 'dnslinks' | 'run'>
+  reading: Pick<Reading, 'dnslinks' | 'run' | 'takedowns'>
 }
 
 export class Serving {

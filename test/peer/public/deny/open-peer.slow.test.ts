@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
+import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { addText, homesFor, open } from '../../../network/open/homes.ts'
 import { until } from '../../../twins/until.ts'
 import { strangerAt } from '../publishing/stranger.ts'
@@ -100,7 +101,7 @@ test('content that arrives after its rule is withheld, and is not announced', as
 
   const { peerId } = await peer.status()
   const isListed = async (cid) =>
-    (await Array.fromAsync(hub.routing.providers(CID.parse(cid)))).some((it) => it.peer === peerId)
+    (await Array.fromAsync(partsOf(hub).local.routing.providers(CID.parse(cid)))).some((it) => it.peer === peerId)
   assert.deepEqual([await isListed(served), await isListed(denied), await isListed(bad)], [true, false, false])
 })
 

@@ -1,0 +1,49 @@
+// Applies takedowns to one request of a gateway: to its name or CID before anything is looked up, to the path that it
+// resolves to, and to each block that it reads. The checks throw CONTENT_DENIED.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Resolved } from '../../content/files/read/resolve.ts'
+import { parseCid } from '../../core/cid.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import type { MatchedRef } from '../../peer/ground/reading/refs.ts'
+import type { DenyGuard } from '../../peer/node/deny/guard.ts'
+import type { ContentPath } from '../../peer/node/deny/roots.ts'
+import type { ContentRequest } from './request.ts'
+
+export class Denial {
+  readonly #guard: DenyGuard
+  /** The names below the first part of the requested path. */
+  readonly #below: string[]
+  /** The requested path, from each name and root that it leads through. */
+  readonly #paths: ContentPath[] = []
+  #resolvedNames: readonly string[] = []
+
+  constructor(guard: DenyGuard, { kind, names }: ContentRequest) {
+    const [first = '', ...below] = names
+    this.#guard = guard
+    this.#below = below
+
+    const root = kind === 'ipfs' ? parseCid(first) : undefined
+    if (root) guard.requireBlock(root)
+    if (kind === 'ipns') this.#paths.push(...guard.requireName(first, below))
+  }
+
+  /** Returns the reader for the request. */
+  enter(resolved: MatchedRef, content: BlockReader): BlockReader {
+    for (const { name } of resolved.ipnsNames ?? []) this.#paths.push(...this.#guard.requireName(name, this.#below))
+    this.#paths.push(...this.#guard.requireRef(resolved))
+    this.#resolvedNames = resolved.path
+
+    return this.#guard.reader(content)
+  }
+
+  refuses(cid: CID): boolean {
+    return this.#guard.refuses(cid)
+  }
+
+  /** With `isTree`, the reply has everything below the target. */
+  async requireTarget({ cid, way }: Resolved, { isTree, signal }: Abortable & { isTree: boolean }): Promise<void> {
+    this.#guard.requireWay(way, this.#resolvedNames)
+    if (isTree) await this.#guard.requireTree(cid, this.#paths, { signal })
+  }
+}
