@@ -1,4 +1,5 @@
-// Writes a reply, or the error that has taken its place, to an HTTP response.
+// Writes a reply, or the error that has taken its place, to an HTTP response. A failure after the headers breaks the
+// connection, so that a partial body never looks complete.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { drained, writeAndFlush } from '../http/replies.ts'
 import { errorReplyFor } from './answer.ts'

@@ -1,4 +1,5 @@
-// The reverse proxies whose word a gateway takes for the address of a visitor.
+// The reverse proxies whose word a gateway takes for the address of a visitor. It shares its requests among those
+// addresses, and counts wrong passwords by them.
 import type { Log } from '../../base/log.ts'
 import { Proxies } from '../../network/p2p/proxies.ts'
 import type { Config } from '../../peer/home/config.ts'

@@ -7,7 +7,7 @@ import { freshSecondsOf } from '../../../src/interfaces/gateway/caching.ts'
 import { originOf, subdomainRedirectOf, uriRedirectOf } from '../../../src/interfaces/gateway/origins.ts'
 import { redirected, rulesIn } from '../../../src/interfaces/gateway/redirects.ts'
 import { parseContentRequest } from '../../../src/interfaces/gateway/request.ts'
-import { entry, folder, gatewayAt, leaf } from '../../twins/gateway.ts'
+import { entry, fileIn, folder, gatewayAt, leaf } from '../../twins/gateway.ts'
 
 const rules = `# comment
 /home /index.html
@@ -177,4 +177,26 @@ test('content is fresh no longer than the TTL or the validity of any name that h
   assert.equal(secondsOf(nameWith(3_600_000, 7_500)), 7)
   assert.equal(secondsOf(nameWith(0)), 0)
   assert.equal(secondsOf(), 60)
+})
+
+test('a block that is refused is never passed over: by a fallback, a cached path or the search for a type', async () => {
+  const [start, end] = [await leaf('start'), await leaf('end')]
+  const inner = await folder(entry('page', page))
+  const top = await folder(
+    entry('_redirects', await leaf('/* /index.html 200')),
+    entry('file', await fileIn([start, end])),
+    entry('index.html', page),
+    entry('inner', inner),
+  )
+  const refused = new Set<string>()
+  const mayServe = (cid) => !refused.has(`${cid}`)
+  await using strict = await gatewayAt({ network: 'open', mayServe }, { 'site.example': `/ipfs/${top.cid}` })
+
+  const statusAt = async (path: string, headers = {}) =>
+    (await fetch(strict.address + path, { headers: { ...headers, 'x-forwarded-host': 'site.example' } })).status
+  const statuses = () => Promise.all([statusAt('/inner/page'), statusAt('/file', { range: 'bytes=5-' })])
+  assert.deepEqual(await statuses(), [200, 206])
+
+  refused.add(`${inner.cid}`).add(`${start.cid}`)
+  assert.deepEqual(await statuses(), [404, 404])
 })

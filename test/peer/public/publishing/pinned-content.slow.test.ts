@@ -4,6 +4,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
+import { superseded } from '../../../../src/core/roots.ts'
 import { requestRootPrefix } from '../../../../src/peer/home/tables.ts'
 import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
 import { addText, homesFor, open } from '../../../network/open/homes.ts'
@@ -123,4 +124,21 @@ test('its own names are served, and a followed one stays at the pinned version',
   assert.equal(await textAt(`${name}/news`), 'one')
   await peer.pinAdd(name, { follow: true })
   assert.equal(await textAt(`${name}/news`), 'two')
+})
+
+test('a pin that lacks a block holds up no other, and is indexed again after its repair', async (t) => {
+  const { start } = await homesFor(t)
+  let peer = await start('a', serves)
+  const { cid: absent } = await peer.addAll([{ path: 'below', content: 'below' }], { onlyHash: true })
+  const { cid: damaged } = await peer.dag.put({ to: CID.parse(absent) }, { pin: false })
+  const root = CID.parse(damaged)
+  await storeOf(peer).pins.change({ edits: [{ name: root, root }], reason: superseded })
+
+  const sound = await addFiles(peer, { a: 'sound' })
+  assert.deepEqual(await statusesOf(peer, [sound, damaged, cidOf('below')]), [200, 200, 404])
+
+  await addFiles(peer, { below: 'below' }, { pin: false })
+  await peer.close()
+  peer = await start('a', serves)
+  assert.deepEqual(await statusesOf(peer, [`${damaged}/to/below`]), [200])
 })
