@@ -181,7 +181,7 @@ test("the RPC manages keys with Kubo's answers", async () => {
   const namesAt = async (client) => (await client.rpc('key/list'))[0].Keys.map(({ Name }) => Name)
 
   const a = await one('key/gen?arg=a')
-  assert.match((await one('key/gen?arg=b&type=rsa&ipns-base=b58mh')).Id, /^Qm/)
+  assert.match((await one('key/gen?arg=b&type=rsa&size=-1&ipns-base=b58mh')).Id, /^Qm/)
   await assert.rejects(one('key/gen?arg=a'), /key with name 'a' already exists/)
   await assert.rejects(one('key/rename?arg=a&arg=b'), /refusing to overwrite/)
   assert.deepEqual(await one('key/rename?arg=a&arg=b&force=true'), { Was: 'a', Now: 'b', Id: a.Id, Overwrite: true })
