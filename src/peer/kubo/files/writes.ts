@@ -120,6 +120,11 @@ export function writeIntoTree(
     const root = await addUploadedFile(new AddRun(writer, { profile, signal }), file)
     await writer.flush({ signal })
 
+    // A deploy key may pin its upload later. What the tree builds from it can contain the data and names of others.
+    const deployment = deps.deploys.of({ ...context, signal })
+    deployment?.sentDag(root.cid)
+    await deployment?.finish()
+
     await changeTree({ ...context, signal }, async (tree) => {
       const found = requireWritable(await lookUp(tree, path), path, settings)
       const written = await fileAfter(tree, found.entry, { root, leaves, profile }, { ...settings, deps })

@@ -189,6 +189,17 @@ test("neither a pin nor an edit of the cluster's directory publishes any of it, 
   await assert.rejects(job.rpc(`pin/add?arg=${edit.message.split(' ')[0]}`), notPublished)
 })
 
+test('a write to the file tree publishes nothing, and makes only the uploaded bytes publishable', async () => {
+  const cidAt = async (path) => (await job.rpc(`files/stat?arg=${path}`))[0].Hash
+  await job.rpc('files/write?arg=/own&create=true', [['file', newText()]])
+  await job.rpc(`files/cp?arg=/ipfs/${await added()}&arg=/copied`)
+  await job.rpc('files/write?arg=/copied&offset=1', [['file', 'x']])
+
+  assert.equal(await isPublished(await cidAt('/own')), false)
+  await job.rpc(`pin/add?arg=${await cidAt('/own')}`)
+  for (const path of ['/', '/copied']) await assert.rejects(job.rpc(`pin/add?arg=${await cidAt(path)}`), notPublished)
+})
+
 test('the key unpublishes only what it alone has published', async () => {
   const removals = [(cid) => job.rpc(`pin/rm?arg=${cid}`), (cid) => job.api.pinRemove(cid, { force: true })]
 
