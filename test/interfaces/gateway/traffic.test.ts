@@ -50,7 +50,7 @@ test('a visitor with fewer slots is admitted, and a request that progresses ends
   })
 
   fc.assert(
-    fc.property(fc.array(request, { maxLength: 12 }), (running) => {
+    fc.property(fc.array(request, { maxLength: 8 }), (running) => {
       const countOf = (visitor: string) => running.filter((each) => each.visitor === visitor).length
       const displaced = requestToDisplace(running, 'a', 0)
       if (running.some(({ visitor }) => countOf(visitor) > countOf('a') + 1)) assert.ok(displaced)
@@ -60,6 +60,7 @@ test('a visitor with fewer slots is admitted, and a request that progresses ends
       const isProgressing = displaced.hasBegun && displaced.progressMs > -gatewayTimes.stalledMs
       assert.ok(surplus >= (isProgressing ? 2 : 0))
     }),
+    { numRuns: 2_000 },
   )
 })
 
