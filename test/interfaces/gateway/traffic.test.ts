@@ -42,14 +42,14 @@ async function behindProxy() {
 
 const statusOf = async (socket: Socket) => Number((await text(socket)).split(' ')[1])
 
-test('a visitor with fewer slots is admitted, and a request that progresses ends only for such a visitor', () => {
+test('a visitor with fewer slots is admitted, and a request that progresses ends only for such a visitor', async () => {
   const request = fc.record({
     visitor: fc.constantFrom('a', 'b', 'c', 'd'),
     hasBegun: fc.boolean(),
     progressMs: fc.constantFrom(0, -500, -gatewayTimes.searchingMs, -gatewayTimes.stalledMs),
   })
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(request, { maxLength: 8 }), (running) => {
       const countOf = (visitor: string) => running.filter((each) => each.visitor === visitor).length
       const displaced = requestToDisplace(running, 'a', 0)
