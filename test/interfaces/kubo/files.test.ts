@@ -155,7 +155,8 @@ test('each entry keeps its kind of CID, its mode and whether it has a time', asy
   )
   assert.match(hashes.join(' '), /^Qm\w+ bafybei\w+ bafybei\w+ bafkrei\w+$/)
 
-  for (const path of ['/v1', '/v1/deep/file', '/large']) {
+  await files('cp?arg=/large&arg=/v1/')
+  for (const path of ['/', '/v1', '/v1/deep/file', '/large']) {
     await files(`chmod?arg=0640&arg=${path}`)
     await files(`touch?arg=${path}&mtime=5`)
     const { Mode, Mtime } = await stat(path)

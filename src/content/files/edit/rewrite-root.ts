@@ -21,14 +21,13 @@ export async function rewriteRoot(
   deps: ChangeHamtDeps,
   root: Block,
   changes: KeptAttributes,
-): Promise<Required<StoredEntry>> {
+): Promise<StoredEntry> {
   const node = unixfsOf(root)
   const attributes = attributesAfter(root, changes)
 
   // A large leaf may have no room left for the attributes.
   const needsInnerNode = node.type === 'file' && (node.links.length > 0 || node.sizeBytes > deps.profile.chunkBytes)
-  if (needsInnerNode)
-    return { ...(await spliceFile(deps, root, { offset: 0, leaves: [], attributes })), isDirectory: false }
+  if (needsInnerNode) return await spliceFile(deps, root, { offset: 0, leaves: [], attributes })
 
   const block = blockWith(deps.profile, requireExactNames(root), attributes)
   await deps.writer.put(block)

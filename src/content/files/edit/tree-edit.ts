@@ -81,6 +81,12 @@ export class TreeEdit {
     parent.changes.set(name, entry)
   }
 
+  /** For an entry that has the same entries below it as the present one, and so needs no checks. */
+  async replace(path: Path, entry: StoredEntry): Promise<void> {
+    const { parent, name } = await this.#locate(path, { createsParents: false })
+    parent.changes.set(name, entry)
+  }
+
   /** Creates missing parents, and leaves an existing directory as it is. Throws TARGET_EXISTS for a file. */
   async makeDirectory(path: Path): Promise<void> {
     const { parent, name, existing } = await this.#locate(path, { createsParents: true })

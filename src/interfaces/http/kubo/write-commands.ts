@@ -39,7 +39,8 @@ const clientOptions =
 export const writeCommands: Record<string, Command> = {
   add: {
     writes: true,
-    options: `${clientOptions} cid-version raw-leaves chunker|s hash trickle|t inline inline-limit max-file-links max-hamt-fanout
+    // `preload` was an option of js-ipfs, which programs still pass and Kubo ignores.
+    options: `${clientOptions} preload cid-version raw-leaves chunker|s hash trickle|t inline inline-limit max-file-links max-hamt-fanout
       max-directory-links wrap-with-directory|w empty-dirs|E only-hash|n pin pin-name mode mtime mtime-nsecs preserve-mode preserve-mtime progress|p
       silent to-files nocopy fscache fast-provide-root fast-provide-wait`,
     many: add,

@@ -108,7 +108,7 @@ export function rewrite(path: TreePath, { format, ...attributes }: KeptAttribute
     if (path.length === 0) return rewritten.cid
 
     const edit = await editOf(tree)
-    await edit.set(path, rewritten)
+    await edit.replace(path, rewritten)
     return await edit.finish()
   }
 }
