@@ -293,6 +293,11 @@ test("Kubo's RPC at api.remote and api.kubo reaches nothing private, and its pin
       for (const target of targets) assert.equal(await gives(read, target), false, `${read} ${target}`)
     }
 
+    const copies = (target) => client.rpc(`files/cp?arg=${target}&arg=/copy&force=true&offline=true`)
+    await copies(`/ipfs/${pinned}`)
+    await client.rpc('files/write?arg=/copy&offset=1', [['file', 'x']])
+    for (const target of targets) await assert.rejects(copies(target), Error, `files/cp ${target}`)
+
     for (const call of ['key/gen?arg=site', `name/publish?arg=${pinned}&key=www`])
       await assert.rejects(client.rpc(call), { status: 403 }, call)
   }
