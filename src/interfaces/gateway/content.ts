@@ -29,7 +29,7 @@ import {
   redirectReply,
 } from './reply.ts'
 import { mediaTypes, urlPathOf } from './request.ts'
-import { siteReply } from './site.ts'
+import { type Substitute, siteReply } from './site.ts'
 
 /** Throws Refused, and passes on errors from resolving the path and reading blocks. */
 export async function replyTo(originalContext: RequestContext, ref: Ref): Promise<Reply> {
@@ -50,7 +50,7 @@ export async function replyTo(originalContext: RequestContext, ref: Ref): Promis
   } catch (error) {
     if (!mayApplyRedirects(context, error)) throw error
 
-    const redirectsReply = await siteReply(context, ref, substituteAt)
+    const redirectsReply = await siteReply(context, ref, substituteWith)
     if (redirectsReply) return redirectsReply
     throw error
   }
@@ -177,9 +177,7 @@ function rawReply(context: RequestContext, target: Resolved): Reply {
 }
 
 /** Serves what a `_redirects` rule substitutes for a missing path. An error page must not become a redirect. */
-async function substituteAt(context: RequestContext, ref: Ref, { isError }: { isError: boolean }): Promise<Reply> {
-  const target = await context.ways.resolve(context, ref)
-  const name = ref.path.at(-1) ?? ''
+async function substituteWith(context: RequestContext, { target, name, isError }: Substitute): Promise<Reply> {
   if (!isError) return await replyWith(context, target, [], name)
 
   const index = target.type === 'directory' ? await indexOf(context, target) : undefined

@@ -5,6 +5,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Resolved } from '../../content/files/read/resolve.ts'
 import { parseCid } from '../../core/cid.ts'
 import type { BlockReader } from '../../core/ports.ts'
+import type { Ref } from '../../core/ref.ts'
 import type { MatchedRef } from '../../peer/ground/reading/refs.ts'
 import type { DenyGuard } from '../../peer/node/deny/guard.ts'
 import type { ContentPath } from '../../peer/node/deny/roots.ts'
@@ -16,6 +17,8 @@ export class Denial {
   readonly #below: string[]
   /** The requested path, from each name and root that it leads through. */
   readonly #paths: ContentPath[] = []
+  /** The DNS and IPNS names that the request leads through. */
+  readonly #siteNames: string[] = []
   #resolvedNames: readonly string[] = []
 
   constructor(guard: DenyGuard, { kind, names }: ContentRequest) {
@@ -25,12 +28,12 @@ export class Denial {
 
     const root = kind === 'ipfs' ? parseCid(first) : undefined
     if (root) guard.requireBlock(root)
-    if (kind === 'ipns') this.#paths.push(...guard.requireName(first, below))
+    if (kind === 'ipns') this.#enterName(first)
   }
 
   /** Returns the reader for the request. */
   enter(resolved: MatchedRef, content: BlockReader): BlockReader {
-    for (const { name } of resolved.ipnsNames ?? []) this.#paths.push(...this.#guard.requireName(name, this.#below))
+    for (const { name } of resolved.ipnsNames ?? []) this.#enterName(name)
     this.#paths.push(...this.#guard.requireRef(resolved))
     this.#resolvedNames = resolved.path
 
@@ -45,5 +48,17 @@ export class Denial {
   async requireTarget({ cid, way }: Resolved, { isTree, signal }: Abortable & { isTree: boolean }): Promise<void> {
     this.#guard.requireWay(way, this.#resolvedNames)
     if (isTree) await this.#guard.requireTree(cid, this.#paths, { signal })
+  }
+
+  /** For what a rule in `_redirects` serves instead of the requested path. `namesInSite` lead to it from the site. */
+  requireSubstitute(ref: Ref, namesInSite: readonly string[], { way }: Resolved): void {
+    for (const name of this.#siteNames) this.#guard.requireName(name, namesInSite)
+    this.#guard.requireRef(ref)
+    this.#guard.requireWay(way, ref.path)
+  }
+
+  #enterName(name: string): void {
+    this.#siteNames.push(name)
+    this.#paths.push(...this.#guard.requireName(name, this.#below))
   }
 }

@@ -4,17 +4,24 @@
 import { codeOf } from '../../base/errors.ts'
 import { percentDecoded } from '../../base/name-bytes.ts'
 import { readFile } from '../../content/files/read/read.ts'
-import { resolvePath } from '../../content/files/read/resolve.ts'
+import { type Resolved, resolvePath } from '../../content/files/read/resolve.ts'
 import type { Ref } from '../../core/ref.ts'
 import { gatewayLimits } from './limits.ts'
 import { badRedirects, redirected, rulesIn, withQuery } from './redirects.ts'
 import { Refused, type Reply, type RequestContext, redirectReply } from './reply.ts'
 
+/** What a rule serves instead of a missing path. */
+export interface Substitute {
+  target: Resolved
+  name: string
+  isError: boolean
+}
+
 /** Undefined if there is no `_redirects` file or no rule matches. Throws Refused, and read errors. */
 export async function siteReply(
   context: RequestContext,
   { root, path }: Ref,
-  substituteAt: (context: RequestContext, ref: Ref, options: { isError: boolean }) => Promise<Reply>,
+  substituteWith: (context: RequestContext, substitute: Substitute) => Promise<Reply>,
 ): Promise<Reply | undefined> {
   const { asked, headers } = context
   // The site's root may itself be a path below a CID. To get it, drop the names that the request has added.
@@ -32,13 +39,17 @@ export async function siteReply(
 
   // Parsing resolves `.` and `..` within the site, and drops a query.
   const { pathname } = new URL(`http://site${rule.to}`)
-  const names = pathname.split('/').map(percentDecoded)
-  const substitute = { ...site, path: [...site.path, ...names.filter((name) => name !== '')] }
-  if (rule.status === 200) return await substituteAt(context, substitute, { isError: false })
+  const names = pathname.split('/').filter(Boolean).map(percentDecoded)
+  const ref = { ...site, path: [...site.path, ...names] }
+  const target = await context.ways.resolve(context, ref)
+  context.denial?.requireSubstitute(ref, names, target)
+
+  const name = ref.path.at(-1) ?? ''
+  if (rule.status === 200) return await substituteWith(context, { target, name, isError: false })
 
   // Neither a range nor a condition applies to an error page.
   const { range: _range, 'if-none-match': _etags, ...otherHeaders } = headers
-  const reply = await substituteAt({ ...context, headers: otherHeaders }, substitute, { isError: true })
+  const reply = await substituteWith({ ...context, headers: otherHeaders }, { target, name, isError: true })
   return reply.status === 200 ? { ...reply, status: rule.status } : reply
 }
 
