@@ -44,7 +44,7 @@ export const importKubo = operation({
   allows: 'manage',
   positional: positional<[url: string]>({ url: text("Kubo's RPC, such as http://127.0.0.1:5001") }),
   options: {
-    auth: optional(text("Kubo's login, as for its --api-auth: bearer:TOKEN or basic:USER:PASSWORD")),
+    auth: optional(text("Kubo's login: bearer:TOKEN or basic:USER:PASSWORD")),
     repo: optional(text("absolute path of Kubo's repository, from which the IPNS keys are read")),
     clusterState: optional(
       text("absolute path of the output of 'ipfs-cluster-service state export', for names, copies and expiry"),

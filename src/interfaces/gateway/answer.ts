@@ -13,12 +13,12 @@ import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { Reading, ReadOptions, Resolved } from '../../peer/ground/reading/reading.ts'
 import type { NameResolvers } from '../../peer/ground/reading/refs.ts'
 import { describeError } from '../../peer/home/errors.ts'
+import { Denial } from '../../peer/public/deny/denial.ts'
 import { accepts } from '../http/accept.ts'
 import { hasToken } from '../http/listen.ts'
 import { isLoopbackClient as isThisMachine, type TrustedProxies } from '../http/request-rate.ts'
 import { type Listener, refusalOf } from './access.ts'
 import { freshSecondsOf, recordSeconds, withCacheKeys } from './caching.ts'
-import { Denial } from './denial.ts'
 import { gatewayTimes } from './limits.ts'
 import {
   type Address,

@@ -294,9 +294,10 @@ async function folderReply(context: RequestContext, target: Resolved): Promise<R
   return htmlReply(context, target, `"DirIndex-3_CID-${target.cid}"`, page)
 }
 
-async function indexOf({ content, signal }: RequestContext, { cid }: Resolved): Promise<Resolved | undefined> {
+async function indexOf({ content, denial, signal }: RequestContext, { cid }: Resolved): Promise<Resolved | undefined> {
   try {
     const index = await resolvePath(content, { root: cid, path: ['index.html'] }, { signal })
+    denial?.requireEntry('index.html')
     return index.type === 'file' ? index : undefined
   } catch (error) {
     if (codeOf(error) === 'PATH_NOT_FOUND') return undefined

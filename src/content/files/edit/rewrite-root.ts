@@ -17,11 +17,7 @@ export function attributesAfter(root: Block, changes: KeptAttributes): Uint8Arra
 }
 
 /** The caller flushes the writer. Throws NOT_FILE, NAME_INVALID and DAG_INVALID. */
-export async function rewriteRoot(
-  deps: ChangeHamtDeps,
-  root: Block,
-  changes: KeptAttributes,
-): Promise<StoredEntry> {
+export async function rewriteRoot(deps: ChangeHamtDeps, root: Block, changes: KeptAttributes): Promise<StoredEntry> {
   const node = unixfsOf(root)
   const attributes = attributesAfter(root, changes)
 

@@ -1,4 +1,4 @@
-// Copies one pin from Kubo, and pins it once no block is missing.
+// Copies one pin from Kubo, and pins it once no block is missing. A pin that cannot be copied is reported, not thrown.
 import { CID } from 'multiformats/cid'
 import type { LeftBehind } from '../../../api/kubo-import.ts'
 import { Slots } from '../../../base/slots.ts'

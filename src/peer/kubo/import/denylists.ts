@@ -48,7 +48,7 @@ export async function moveDenylists(deps: DenylistDeps, options: DenylistOptions
 
   if (notes.length > 0)
     notes.push(
-      'Kubo does not give out a pin that contains a blocked CID; to move one, run Kubo with --offline and IPFS_CONTENT_BLOCKING_DISABLE=1',
+      'Kubo does not give out a pin that contains a blocked CID; to move one, run Kubo offline, with IPFS_CONTENT_BLOCKING_DISABLE=1',
     )
   return notes
 }

@@ -58,7 +58,7 @@ export class DenyGuard {
 
     // A denied name is not resolved, whatever follows it.
     const asked = { root, path: pathOf(names) }
-    this.#requirePaths([{ root, path: '' }, asked])
+    this.requirePaths([{ root, path: '' }, asked])
     return [asked]
   }
 
@@ -68,7 +68,7 @@ export class DenyGuard {
 
     this.requireBlock(root)
     const asked = { root: rootOfCid(root), path: pathOf(path) }
-    if (asked.path !== '') this.#requirePaths([asked])
+    if (asked.path !== '') this.requirePaths([asked])
     return [asked]
   }
 
@@ -110,7 +110,7 @@ export class DenyGuard {
     return { get: async (cid, options) => await content.get(this.requireBlock(cid), options) }
   }
 
-  #requirePaths(paths: readonly ContentPath[]): void {
+  requirePaths(paths: readonly ContentPath[]): void {
     if (paths.some((path) => this.#deps.rules.deniesPath(path))) throw contentDenied()
   }
 }

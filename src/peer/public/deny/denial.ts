@@ -1,15 +1,14 @@
 // Applies takedowns to one request of a gateway: to its name or CID before anything is looked up, to the path that it
 // resolves to, and to each block that it reads. The checks throw CONTENT_DENIED.
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
-import type { Resolved } from '../../content/files/read/resolve.ts'
-import { parseCid } from '../../core/cid.ts'
-import type { BlockReader } from '../../core/ports.ts'
-import type { Ref } from '../../core/ref.ts'
-import type { MatchedRef } from '../../peer/ground/reading/refs.ts'
-import type { DenyGuard } from '../../peer/node/deny/guard.ts'
-import type { ContentPath } from '../../peer/node/deny/roots.ts'
-import type { ContentRequest } from './request.ts'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Resolved } from '../../../content/files/read/resolve.ts'
+import { parseCid } from '../../../core/cid.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import type { Ref } from '../../../core/ref.ts'
+import type { MatchedRef } from '../../ground/reading/refs.ts'
+import type { DenyGuard } from '../../node/deny/guard.ts'
+import { type ContentPath, pathBelow } from '../../node/deny/roots.ts'
 
 export class Denial {
   readonly #guard: DenyGuard
@@ -21,7 +20,7 @@ export class Denial {
   readonly #siteNames: string[] = []
   #resolvedNames: readonly string[] = []
 
-  constructor(guard: DenyGuard, { kind, names }: ContentRequest) {
+  constructor(guard: DenyGuard, { kind, names }: { kind: 'ipfs' | 'ipns' | 'name'; names: readonly string[] }) {
     const [first = '', ...below] = names
     this.#guard = guard
     this.#below = below
@@ -52,9 +51,14 @@ export class Denial {
 
   /** For what a rule in `_redirects` serves instead of the requested path. `namesInSite` lead to it from the site. */
   requireSubstitute(ref: Ref, namesInSite: readonly string[], { way }: Resolved): void {
-    for (const name of this.#siteNames) this.#guard.requireName(name, namesInSite)
-    this.#guard.requireRef(ref)
+    for (const name of this.#siteNames) this.#paths.push(...this.#guard.requireName(name, namesInSite))
+    this.#paths.push(...this.#guard.requireRef(ref))
     this.#guard.requireWay(way, ref.path)
+  }
+
+  /** For a file of the directory that is served in its place. */
+  requireEntry(name: string): void {
+    this.#guard.requirePaths(this.#paths.map((path) => pathBelow(path, name)))
   }
 
   #enterName(name: string): void {
