@@ -1,4 +1,5 @@
-// Copies one pin from Kubo, and pins it once no block is missing. A pin that cannot be copied is reported, not thrown.
+// Copies one pin from Kubo, and pins it once no block is missing. Only the file tree may arrive in part, since it has
+// no CID that others rely on.
 import { CID } from 'multiformats/cid'
 import type { LeftBehind } from '../../../api/kubo-import.ts'
 import { Slots } from '../../../base/slots.ts'
