@@ -5,8 +5,11 @@ import type { IdentifyResult, Libp2p, PeerId } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import { divertGossip, type Gossip } from '../libp2p/internals.ts'
 
-/** Longer than Kubo needs to validate a message and to store its sequence number. */
-const gapMs = 5
+/**
+ * An idle Kubo validates a message within the shortest gap, and a busy one can need the longest. The gaps are as long as
+ * they can be for a queue to drain in `drainMs`.
+ */
+const gaps = { leastMs: 5, mostMs: 40, drainMs: 1_000 }
 /** Ten seconds of messages, or less if they are large. Further ones are dropped. */
 const queueMax = { messages: 2_000, bytes: 4 * 1024 * 1024 }
 
@@ -69,6 +72,7 @@ class PacedQueue {
 
   #sendNext(): void {
     const next = this.#waiting.shift()
+    const gapMs = Math.max(gaps.leastMs, Math.min(gaps.drainMs / this.#waiting.length, gaps.mostMs))
     this.#cancelGap = next && this.#clock.timer(gapMs, () => this.#sendNext())
     if (!next) return
 

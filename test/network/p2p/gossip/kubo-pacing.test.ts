@@ -25,7 +25,7 @@ test('a Kubo gets a burst one message at a time, and nobody else waits for it', 
   gossip.sendRpc('kubo', { control: {} })
   assert.deepEqual(sent, { kubo: ['a', 'control'], helia: [...'abcd'] })
 
-  await clock.advance(5)
+  await clock.advance(40)
   assert.deepEqual(sent.kubo.slice(2), ['b'])
 
   stop()
