@@ -35,8 +35,7 @@ export const registerDeny: Register = (parent) => {
     summary: 'list the single rules and the imported lists',
     examples: ['potluck deny ls'],
     action: onPeer(async ({ peer, output, signal }) => {
-      for await (const entry of peer.deny.list({ signal }))
-        await output.result(entry, lineOf(entry), entry.rule ?? entry.ref)
+      for await (const entry of peer.deny.list({ signal })) await output.result(entry, lineOf(entry))
     }),
   })
 

@@ -143,8 +143,7 @@ export class DenyRules {
     let verdict = this.#blockVerdicts.get(key)
     if (!verdict) {
       const decision = this.decisionOn({ root: rootOfCid(cid), path: '' })
-      const isIgnored = decision?.source !== undefined && isEmptyContent(cid)
-      verdict = decision && !isIgnored ? decision.verdict : 'none'
+      verdict = decision && !isEmptyContent(cid) ? decision.verdict : 'none'
       this.#blockVerdicts.set(key, verdict)
     }
     return verdict === 'none' ? undefined : verdict
@@ -182,7 +181,12 @@ export class DenyRules {
     if (this.#sets) return this.#sets
 
     const single = new RuleSet()
-    for (const rule of this.#singleRules()) single.add(rule)
+    for (const rule of this.#singleRules()) {
+      single.add(rule)
+      // Whoever names a directory means its contents too. A prefix in the format would also match its siblings.
+      if (rule.kind === 'path' && rule.path !== '' && !rule.isPrefix)
+        single.add({ ...rule, path: `${rule.path}/`, isPrefix: true })
+    }
     const lists = [...this.#lists.values()].sort((a, b) => (a.name < b.name ? 1 : -1))
 
     this.#sets = [{ source: undefined, rules: single }, ...lists.map(({ name, rules }) => ({ source: name, rules }))]
@@ -196,8 +200,8 @@ export class DenyRules {
   }
 }
 
-/** Shared lists contain such CIDs by mistake. Like Kubo, we ignore them there: they are part of countless sites. */
-function isEmptyContent(cid: CID): boolean {
+/** Shared lists contain such CIDs by mistake. Like Kubo, we ignore them: they are part of countless sites. */
+export function isEmptyContent(cid: CID): boolean {
   if (impliedBytes(cid)?.length === 0) return true
   return emptyNodes.some((bytes) => keyOfBlock(Block.of(codecs.dagPb, bytes).cid) === keyOfBlock(cid))
 }

@@ -9,13 +9,14 @@ import { Turns } from '../../../base/turns.ts'
 import { impliedBytes, keyOfBlock, sha256Text } from '../../../core/block.ts'
 import { dhtKeys } from '../../../core/dht-key.ts'
 import { limits } from '../../../core/limits.ts'
-import type { Table, TableOperation } from '../../../core/ports.ts'
+import type { BlockStore, Table, TableOperation } from '../../../core/ports.ts'
 import { keyOfNode } from '../../../core/walk.ts'
 import type { DenyRules } from './rules.ts'
 import { readNode, Survey, type SurveyDeps } from './survey.ts'
 
 interface WithheldDeps extends SurveyDeps {
   rules: SurveyDeps['rules'] & Pick<DenyRules, 'isEmpty' | 'namedCids' | 'missingLists'>
+  reader: BlockStore
   table: Table
   servedRoots(): Iterable<CID>
 }
@@ -74,17 +75,21 @@ export class WithheldBlocks {
   async admit(root: CID, { signal }: Abortable): Promise<void> {
     if (this.#deps.rules.isEmpty) return
 
-    let changesSet = false
-    const onDenied = (cid: CID): void => {
-      changesSet ||= !this.has(cid) && !this.#shared.has(keyOfBlock(cid))
-    }
+    const stops: CID[] = []
+    let sharesWithheld = false
+    const onDenied = (cid: CID): void => void stops.push(cid)
     const onServed = (cid: CID): void => {
-      changesSet ||= this.has(cid)
+      sharesWithheld ||= this.has(cid)
     }
     // A running search may have passed this root.
     if (this.#isSearching) this.invalidate()
     await new Survey(this.#deps, { onDenied, onServed, signal }).visit(root)
-    if (!changesSet) return
+
+    // A block may have been denied before those below it arrived.
+    const below: Blocks = new Map()
+    await this.#addBelow(stops, { below, expanded: new Set(), signal })
+    const isKnown = (key: string): boolean => this.#blocks.has(key) || this.#shared.has(key)
+    if (!sharesWithheld && below.keys().every(isKnown)) return
 
     this.invalidate()
     await this.refresh({ signal })
@@ -114,14 +119,14 @@ export class WithheldBlocks {
   }
 
   async #search({ signal }: Abortable): Promise<Blocks> {
-    const { rules, servedRoots } = this.#deps
+    const { reader, rules, servedRoots } = this.#deps
     if (rules.isEmpty) {
       this.#shared.clear()
       return new Map()
     }
 
     const known = [...rules.namedCids(), ...this.#blocks.values(), ...this.#noticed.values()]
-    let stops = known.filter((cid) => rules.verdictOnBlock(cid) === 'denied')
+    let stops = known.filter((cid) => reader.has(cid) && rules.verdictOnBlock(cid) === 'denied')
     const below: Blocks = new Map()
     const expanded = new Set<string>()
     const shared = new Set<string>()

@@ -8,12 +8,15 @@ import { percentEncoded } from '../../../base/name-bytes.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { resolvePlace } from '../../../content/files/read/resolve.ts'
 import { isPrivateBlock } from '../../../core/block.ts'
+import { parseCid } from '../../../core/cid.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
 import { quoted } from '../../../core/input/text.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Reading, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRule } from '../../node/deny/format.ts'
+import { isEmptyContent } from '../../node/deny/rules.ts'
+import { readNode } from '../../node/deny/survey.ts'
 
 interface ArgumentDeps {
   reading: Pick<Reading, 'resolve' | 'run'>
@@ -33,6 +36,7 @@ const onlyRule = /^!|^\/\/|^\/ip(fs|ns|ld)\/.*\*$/
 export async function meaningOf(deps: ArgumentDeps, given: string, options: Abortable): Promise<Meaning> {
   if (given.length > limits.refCharactersMax) throw new NodeError('REQUEST_INVALID', `${quoted(given)} is too long`)
   if (onlyRule.test(given)) return { rules: [requireRule(given)] }
+  if (given.endsWith('*') && parseCid(given.split('/', 1)[0])) return { rules: [requireRule(`/ipfs/${given}`)] }
 
   const [, name, below = ''] = /^(?:\/ipns\/|ipns:\/\/)([^/]+)(.*)$/s.exec(normalizeRef(given)) ?? []
   if (name === undefined) return await contentMeant(deps, given, options)
@@ -61,7 +65,12 @@ async function contentMeant(deps: ArgumentDeps, given: string, { signal }: Abort
     )
 
   try {
-    return { rules: [`/ipfs/${await targetOf(deps, given, { resolved, signal })}`] }
+    const { cid, isDirectory } = await targetOf(deps, given, { resolved, signal })
+    if (isEmptyContent(cid))
+      throw new NodeError('REQUEST_INVALID', `${quoted(given)} is empty, and so has the CID of everything else that is`)
+
+    const note = `${given} is a directory, whose files are still served where other content has them, such as a later version of it; to prevent that, deny the files`
+    return { rules: [`/ipfs/${cid}`], ...(isDirectory && { note }) }
   } catch (error) {
     if (!['NOT_FOUND', 'NO_PROVIDERS'].includes(codeOf(error) ?? '')) throw error
 
@@ -74,12 +83,13 @@ async function targetOf(
   { reading, isOpen }: ArgumentDeps,
   given: string,
   { resolved, signal }: Abortable & { resolved: Resolved },
-): Promise<CID> {
-  if (resolved.path.length === 0) return resolved.root
+): Promise<{ cid: CID; isDirectory: boolean }> {
+  const offline = isOpen || resolved.path.length === 0
 
-  return await reading.run(given, 'ls', { resolved, offline: isOpen, signal }, async (content) => {
+  return await reading.run(given, 'ls', { resolved, offline, signal }, async (content) => {
     const { cid } = await resolvePlace(content, resolved, { signal })
-    return cid
+    const node = await readNode(content, cid, { signal })
+    return { cid, isDirectory: node?.isDirectory === true }
   })
 }
 

@@ -80,6 +80,15 @@ test('what is withheld follows the pins', async (t) => {
   assert.deepEqual(await answersFor(peer, ownChunk), [0])
 })
 
+test('the files of a directory that was denied before it arrived are withheld', async (t) => {
+  const { start, peer: other, entries, root, ownChunk } = await withSite(t)
+  const peer = await start('late', open)
+  await peer.deny.add([root, await addText(peer, 'another rule')])
+  await peer.addAll(entries)
+
+  assert.deepEqual(await answersFor(peer, await cidAt(other, `${root}/notes/a.txt`), ownChunk), [0, 0])
+})
+
 test('content that arrives after its rule is withheld, and is not announced', async (t) => {
   const { start, peer: hub, entries, bad, root, ownChunk } = await withSite(t)
   const peer = await start('late', { ...open, bootstrap: hub.identity().addresses })
@@ -119,6 +128,12 @@ test('a denied name is not resolved, and a path below one denies its file', asyn
   await peer.deny.remove(`${name}/films/bad.bin`)
   assert.deepEqual(await statuses([`${name}/films/bad.bin`]), [200])
 
+  assert.match((await peer.deny.add(`${name}/notes`)).notes[0], /is a directory/)
+  const later = ['notes/a.txt', 'notes/b.txt', 'notes2'].map((path) => ({ path, content: path }))
+  await peer.names.publish((await peer.addAll(later)).cid, { key: 'www' })
+  await until('the later version is served', async () => (await statusAt(`${publicGateway}${name}/notes2`)) === 200)
+  assert.deepEqual(await statuses([`${name}/notes/a.txt`, `${name}?format=tar`]), [410, 410])
+
   await peer.deny.add(name)
   const paths = [`${name}/`, `${name}/index.html`, `${name}?format=ipns-record`, '/ipns/site.example/']
   assert.deepEqual(await statuses([...paths, `/ipfs/${root}/`]), [410, 410, 410, 410, 200])
@@ -139,6 +154,7 @@ test('bad input changes no rule, and a single rule overrules the lists', async (
   await assert.rejects(peer.deny.import(listOf('# nothing'), { name }), /no rules/)
   await assert.rejects(peer.deny.import(path('missing')), { code: 'REQUEST_INVALID' })
   await assert.rejects(peer.deny.add([root, `${root}/typo`]), { code: 'PATH_NOT_FOUND' })
+  await assert.rejects(peer.deny.add(await addText(peer, '')), /is empty/)
   await assert.rejects(peer.deny.remove(bad), { code: 'REF_NOT_FOUND' })
   assert.partialDeepStrictEqual(await Array.fromAsync(peer.deny.list(), ({ ref, rules }) => [ref, rules]), [[name, 1]])
   assert.deepEqual([await status(), await statusAt(`${gateway}/ipfs/${root}/`)], [410, 200])
