@@ -12,17 +12,16 @@ import { Scope } from '../../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../../base/worker.ts'
 import { publicationKey, publicationPrefix } from '../../../content/pins/pin.ts'
 import { keyOfBlock } from '../../../core/block.ts'
-import type { Rights } from '../../../core/rights.ts'
 import type { NameDht } from '../../../network/routing/name-announcer.ts'
 import type { Config } from '../../home/config.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import { RecordFollower, type RecordMirror } from '../../node/record-follower.ts'
+import { RecordFollower } from '../../node/record-follower.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
 import { PublicBlockIndex } from './block-index.ts'
 import { CopyTable, copyIdOf, rootOf } from './copy-table.ts'
 import { CopyWorker, untilWoken } from './copy-worker.ts'
+import { mirrorOf } from './mirror.ts'
 import { openPublicHost, type PublicHost } from './public-host.ts'
-import { publicationOf } from './record.ts'
 import { addressesMax, type CopyState, containingMax, type RecordState, type Report } from './reports.ts'
 import { copiesTable, ServedCopies } from './served-copy.ts'
 
@@ -248,18 +247,5 @@ export class PublicServer implements Worker, AsyncDisposable {
     await Promise.all(this.#urgent.values())
     await this.#host?.[Symbol.asyncDispose]()
     await this.#table.flush().catch(logged(this.#deps.log, 'save the state of published content'))
-  }
-}
-
-function mirrorOf(table: CopyTable, ledger: Rights): RecordMirror {
-  return {
-    ids: (after) => table.ids(after),
-    apply(id, found) {
-      const publication = publicationOf(found, ledger)
-      if (publication) table.publish(publication.cid)
-      else table.unpublish(id)
-    },
-    end: (id) => table.unpublish(id),
-    flush: () => table.flush(),
   }
 }

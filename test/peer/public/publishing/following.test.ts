@@ -3,13 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../../../src/base/log.ts'
 import { Scope } from '../../../../src/base/scope.ts'
-import { publicationKey } from '../../../../src/content/pins/pin.ts'
+import { publicationKey, publicationPrefix } from '../../../../src/content/pins/pin.ts'
 import { Block, codecs } from '../../../../src/core/block.ts'
 import { Inconclusive } from '../../../../src/core/inconclusive.ts'
+import { RecordFollower } from '../../../../src/peer/node/record-follower.ts'
 import { CopyTable, copyIdOf } from '../../../../src/peer/public/publishing/copy-table.ts'
 import { CopyWorker } from '../../../../src/peer/public/publishing/copy-worker.ts'
+import { mirrorOf } from '../../../../src/peer/public/publishing/mirror.ts'
 import { publicationValues } from '../../../../src/peer/public/publishing/record.ts'
-import { PublicationFollower } from '../../../../src/peer/public/publishing/record-follower.ts'
 import { MemoryTable } from '../../../twins/table.ts'
 
 const { signal } = new AbortController()
@@ -38,8 +39,14 @@ function following(cids) {
     },
   }
   const ledger = { wasAdmin: () => true, onChange: () => () => {} }
-  const deps = { records, ledger, table: world.table, clock: { monotonicMs: () => world.nowMs }, log: silentLog }
-  const follower = new PublicationFollower(deps, new Scope())
+  const deps = {
+    records,
+    ledger,
+    mirror: mirrorOf(world.table, ledger),
+    clock: { monotonicMs: () => world.nowMs },
+    log: silentLog,
+  }
+  const follower = new RecordFollower(deps, { what: 'publications', prefix: publicationPrefix }, new Scope())
 
   world.stepAfter = (pauseMs) => {
     world.nowMs += pauseMs
