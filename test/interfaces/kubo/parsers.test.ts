@@ -19,13 +19,13 @@ const contents = fc.array(textOf('\r\n', '\r', '\n', '-', '\r\n--fron', '\r\n--f
 const cuts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 })
 const bodyOf = (texts) => multipart(texts.map((text, at) => [`d/${at}`, text, { name: 'f?mode=0644&mtime=1' }]))
 
-async function read(body, sizes) {
+async function read(body, sizes, { asKubo = true } = {}) {
   async function* pieces() {
     for (let [at, turn] = [0, 0]; at < body.length; at += sizes[turn++ % sizes.length])
       yield body.subarray(at, at + sizes[turn % sizes.length])
   }
   const texts = []
-  for await (const part of partsOf(multipartType, pieces())) {
+  for await (const part of partsOf(multipartType, pieces(), { asKubo })) {
     const { content = [] } = await entryOf(part, { fixed: {}, preservesMode: true, preservesMtime: true })
     texts.push(Buffer.concat(await Array.fromAsync(content)).toString())
   }
@@ -38,11 +38,12 @@ test('parts arrive unchanged, however the body is divided', () =>
     runs,
   ))
 
-test('the last part may end with the body', () =>
+test("the last part may end with the body, but only at Kubo's RPC", () =>
   fc.assert(
     fc.property(contents, cuts, async (texts, sizes) => {
       const body = bodyOf(texts).subarray(0, -'\r\n--frontier--\r\n'.length)
       assert.deepEqual(await read(body, sizes), texts)
+      await assert.rejects(read(body, sizes, { asKubo: false }), { code: 'REQUEST_INVALID' })
     }),
     runs,
   ))

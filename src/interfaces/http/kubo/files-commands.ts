@@ -126,7 +126,7 @@ async function* uploadOf({ request }: Call, bytesMax: number): AsyncGenerator<Ui
   let leftBytes = bytesMax
   let partCount = 0
 
-  for await (const { type, content } of partsOf(request.headers['content-type'], bodyOf(request))) {
+  for await (const { type, content } of partsOf(request.headers['content-type'], bodyOf(request), { asKubo: true })) {
     partCount++
     if (partCount > 1 || type === 'application/x-directory') throw invalid('this command takes one file')
 

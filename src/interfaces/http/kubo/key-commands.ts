@@ -136,7 +136,7 @@ async function importKey(call: Call): Promise<object> {
   refuseSelf(name, 'import')
 
   const files: Uint8Array[] = []
-  for await (const { content } of partsOf(request.headers['content-type'], bodyOf(request))) {
+  for await (const { content } of partsOf(request.headers['content-type'], bodyOf(request), { asKubo: true })) {
     if (files.length > 0) throw invalid('expected one key')
     files.push(await readAll(content, ipnsKeyBytesMax, 'a key'))
   }

@@ -22,10 +22,15 @@ type Event = { headers: Headers } | { bytes: Uint8Array } | 'end of part'
 
 /**
  * Yields each part, and finishes only once the end of the body has been read. Throws REQUEST_INVALID, and passes on
- * errors from reading the body, which must throw if it is cut off.
+ * errors from reading the body, which must throw if it is cut off. Only with `asKubo` may the closing boundary be
+ * missing, as in the requests of ipfs-sync.
  */
-export async function* partsOf(contentType: string | undefined, body: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
-  const events = eventsOf(boundaryOf(contentType), body)
+export async function* partsOf(
+  contentType: string | undefined,
+  body: AsyncIterable<Uint8Array>,
+  { asKubo = false } = {},
+): AsyncGenerator<Part> {
+  const events = eventsOf(boundaryOf(contentType), body, { asKubo })
 
   try {
     // This loop takes the first event of each part. The `PartReader` takes the others from the same iterator.
@@ -83,7 +88,11 @@ class PartReader {
   }
 }
 
-async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): AsyncGenerator<Event, undefined> {
+async function* eventsOf(
+  boundary: string,
+  body: AsyncIterable<Uint8Array>,
+  { asKubo }: { asKubo: boolean },
+): AsyncGenerator<Event, undefined> {
   const splitter = new Dicer({ boundary })
   const events: Event[] = []
   const isComplete = new Promise<boolean>((resolve) => {
@@ -97,10 +106,10 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
     yield* events.splice(0)
   }
 
-  // Like Kubo, accept a last part that ends with the body, as in the requests of ipfs-sync. After a closing boundary,
-  // the splitter ignores this one.
-  splitter.end(`\r\n--${boundary}--`)
-  if (!(await isComplete)) throw invalid('the multipart body is malformed')
+  // After a closing boundary, the splitter ignores a second one.
+  if (asKubo) splitter.end(`\r\n--${boundary}--`)
+  else splitter.end()
+  if (!(await isComplete)) throw invalid('the multipart body ends before its closing boundary')
   yield* events
 }
 

@@ -113,7 +113,7 @@ async function argumentsOf({ request, query }: ForeignCall, name: string, comman
   if (!readsBody) return args
 
   async function* contents(): AsyncGenerator<Uint8Array> {
-    for await (const { content } of partsOf(contentType, bodyOf(request))) yield* content
+    for await (const { content } of partsOf(contentType, bodyOf(request), { asKubo: true })) yield* content
   }
   const text = await readAll(contents(), rpcLimits.pipedBytesMax, 'the list of arguments')
   const lines = text.toString().split(/\r?\n/)

@@ -124,7 +124,7 @@ async function* importDag(call: Call): AsyncGenerator<object> {
 
 async function* mapParts<T>({ request }: Call, map: (part: Part) => Promise<T>): AsyncGenerator<T> {
   let isEmpty = true
-  for await (const part of partsOf(request.headers['content-type'], bodyOf(request))) {
+  for await (const part of partsOf(request.headers['content-type'], bodyOf(request), { asKubo: true })) {
     isEmpty = false
     yield await map(part)
   }
