@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
+import { encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
@@ -24,10 +25,12 @@ import * as membership from '../../../src/network/members/messages.ts'
 import { realAlertPorts } from '../../../src/peer/health/alerts/delivery.ts'
 import { mergeConfig, readSettings } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
+import { KeyUploads } from '../../../src/peer/kubo/deploy/uploads.ts'
 import { realEnvironment } from '../../../src/peer/node/environment.ts'
 import { isExposedAt } from '../../../src/peer/node/zone-risk.ts'
 import { publishingProtocol } from '../../../src/peer/public/publishing/reports.ts'
 import { bytesOf, Cluster, eventually, MiB, proven } from '../../twins/cluster.ts'
+import { MemoryTable } from '../../twins/table.ts'
 
 const scope = new Scope()
 const ports = { clock: systemClock, random: systemRandom, log: silentLog }
@@ -108,6 +111,7 @@ const protocols = {
   'link-list/1.0.0': 'below',
   'zone-risk/1': 'below',
   'takedowns/1': 'below',
+  'key-uploads/1': 'below',
   'bucket-writes/1': 'below',
   'upload-lists/1': 'below',
   'upload-relay/1': 'below',
@@ -166,6 +170,17 @@ test('only an admin learns what links show, and no storage machine makes a membe
 test('only an admin has a member apply takedowns', async () => {
   const noIds = Uint8Array.of(0x80)
   assert.deepEqual(await allowed((role) => call(role, '/potluck/takedowns/1', noIds)), admins)
+})
+
+test('only an admin can ask what a deploy key has uploaded', async () => {
+  const store = { table: () => new MemoryTable() }
+  const peer = { follow: (attach) => attach(online.target) }
+  const uploads = new KeyUploads({ ...ports, store, peer, needOnline: () => online.target })
+  // This opens the protocol.
+  await uploads.notElsewhere('key', [], new AbortController().signal)
+
+  const question = encode({ keyId: 'key', cids: [] })
+  assert.deepEqual(await allowed((role) => call(role, '/potluck/key-uploads/1', question)), admins)
 })
 
 test('no storage machine reaches the handlers of forwarded S3 requests', async () => {

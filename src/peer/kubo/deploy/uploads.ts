@@ -7,7 +7,8 @@ import { hourMs } from '../../../base/quantities.ts'
 import { deleteRows, hasRows, rowBatches } from '../../../content/store/table.ts'
 import { sha256Text } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
-import type { Calls, Table } from '../../../core/ports.ts'
+import type { AnswerCall, Calls, Table } from '../../../core/ports.ts'
+import { requireRight } from '../../../core/rights.ts'
 import { cid, flag, list, map, message, text } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { RpcDeps } from '../deps.ts'
@@ -92,7 +93,8 @@ export class KeyUploads {
     if (this.#isServing) return
     this.#isServing = true
 
-    const answer = async (request: Uint8Array): Promise<Uint8Array> => {
+    const answer: AnswerCall = async (request, from) => {
+      requireRight(this.#deps.needOnline().components.ledger, from, 'publish')
       const { keyId, cids } = questions.decode(request)
       return answers.encode(cids.map((cid) => this.isHere(keyId, cid)))
     }
