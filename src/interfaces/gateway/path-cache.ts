@@ -1,6 +1,6 @@
 // A cache of resolved paths. Content below a CID is immutable, so entries never go stale. Looking up a name in a
 // directory of thousands costs more than all other work of serving a small file.
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
 import { contentOf } from '../../content/files/read/list.ts'
@@ -29,11 +29,16 @@ export class PathCache {
     const cid = way?.at(-1)
     if (!way || !cid || !way.every(this.#mayServe)) {
       const found = await resolvePath(content, ref, { signal })
-      if (isCacheable) this.#cidsByPath.set(name, found.way)
+      if (isCacheable) this.#cidsByPath.set(name, found.way.map(detached))
       return found
     }
 
     const block = await content.get(cid, { signal })
     return { cid, block, way, ...contentOf(unixfsOf(block)) }
   }
+}
+
+/** A link is a view of its directory's block, which the cache would otherwise keep once for each path. */
+function detached(cid: CID): CID {
+  return CID.decode(Uint8Array.from(cid.bytes))
 }
