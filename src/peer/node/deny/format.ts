@@ -137,7 +137,7 @@ function requireHeader(lines: readonly ListLine[]): void {
 
 /** A batch has the lines of at most `sliceBytes`, so that the caller can take breaks. */
 async function* linesIn(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string[]> {
-  const sliceBytes = 65_536
+  const sliceBytes = 16_384
   let decoder: TextDecoder | undefined
   let rest = ''
 

@@ -7,7 +7,7 @@ export const denyLimits = {
   lineCharactersMax: 2 * MiB,
   /** Decoding a CID in base 58 takes quadratic time. */
   rootCharactersMax: 512,
-  /** Every serving member keeps about 80 bytes for each rule in memory. */
+  /** Every serving member keeps up to 64 bytes for each rule in memory. */
   listRulesMax: 4_000_000,
   listBytesMax: 512 * MiB,
   /** The REFs of one call. Each is a record that every member must confirm. */

@@ -2,6 +2,7 @@
 // kept. The last rule that matches decides. Pure.
 import { textOf } from '../../../base/bytes.ts'
 import { digestOf, sha256Code, sha256Text } from '../../../core/block.ts'
+import { DigestMap } from './digest-map.ts'
 import type { Rule } from './format.ts'
 import { anyRoot, type ContentPath, type PathRoot } from './roots.ts'
 
@@ -23,7 +24,7 @@ function tagOf(root: string): number {
 
 export class RuleSet {
   /** By key, the position of the last rule. It is negative for an exception. */
-  readonly #positions = new Map<string, number>()
+  readonly #positions = new DigestMap()
   readonly #prefixLengths = new Set<number>()
   readonly #hashCodes = new Set<number>()
   readonly #rootsWithPaths = new Set<number>()
@@ -54,7 +55,7 @@ export class RuleSet {
   verdictOn(asked: ContentPath): Verdict | undefined {
     let last = 0
     for (const key of this.#keysOf(asked)) {
-      const position = this.#positions.get(key) ?? 0
+      const position = this.#positions.get(key)
       if (Math.abs(position) > Math.abs(last)) last = position
     }
 

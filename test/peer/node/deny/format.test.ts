@@ -99,6 +99,14 @@ test('the last rule that matches decides, also among hashes', () => {
   )
 })
 
+test('thousands of rules are all found, also if their hashes are consecutive', () => {
+  const hashed = Array.from({ length: 5_000 }, (_, at) => `//${at.toString(16).padStart(24, '0').padEnd(64, '0')}`)
+  const paths = Array.from({ length: 5_000 }, (_, at) => `/ipfs/${one}/${at}`)
+  const isDenied = judge([...hashed, ...paths.filter((_, at) => at % 2 === 0)])
+
+  assert.ok(paths.every((path, at) => isDenied(path) === (at % 2 === 0)))
+})
+
 test('a list gives the same rules however it is saved or split', async () => {
   const text = `version: 1\nname: Müller\n---\n# why\n/ipfs/${one}/%C3%A4 reason:dmca\n\n!/ipns/${key}  # later\n/ipfs/${two}/ä`
   const expected = (await linesOf(text)).map(({ number, rule }) => [number, rule])
