@@ -162,7 +162,7 @@ export class DenyRules {
     const breaks = new Breaks(this.#deps.clock)
     const rules = new RuleSet()
 
-    for await (const lines of parseList(readFile(this.#deps.store, cid, options))) {
+    for await (const lines of parseList(readFile(this.#deps.store, cid, { ...options, isPassing: true }))) {
       for (const { rule } of lines) if (rule) rules.add(rule)
       await breaks.due(options)
     }

@@ -35,7 +35,7 @@ export async function storeList(
   let rules = 0
   let invalid = 0
   let firstInvalid: ListLine | undefined
-  for await (const lines of parseList(readFile(store, cid, { signal }))) {
+  for await (const lines of parseList(readFile(store, cid, { signal, isPassing: true }))) {
     const others = lines.filter(({ rule }) => !rule)
     rules += lines.length - others.length
     invalid += others.length
