@@ -85,7 +85,8 @@ export async function listRecords(
 
   // A member may have answered more than once.
   const latest = [...new Map(pages.map((page) => [page.peer, page])).values()]
-  const listed: Listed = { entries, next, unreached }
+  const isUnwitnessed = unreached.length > 0 && latest.every(({ peer }) => peer === deps.membership.self)
+  const listed: Listed = { entries, next, unreached, isUnwitnessed }
   if (options.withCopies) listed.copies = copiesIn(latest, sets)
 
   const doubt = doubtOfListing(deps, prefix, { pages: latest, unreached, isSteady })

@@ -136,14 +136,15 @@ export class RecordFollower extends WakeableWorker {
       await mirror.flush().catch(logged(log, `save the state of ${this.name}`, signal))
 
       const read = await records.listVersions(this.#prefix, { after, signal })
-      const { entries, next }: ListedVersions = acceptPartial(read)
+      const { entries, next, isUnwitnessed, isWorthRepeating }: ListedVersions = acceptPartial(read)
 
       for (const found of entries) this.#apply(found)
       recordCount += entries.length
 
-      // If too few members answered, what is known stays until its record is seen.
-      if (read instanceof Inconclusive) this.#gap ??= 'possible'
-      else this.#endUnlisted(after, next)
+      // If too few members answered, what is known stays until its record is seen. The mirror learns from the others,
+      // and so can be ahead of this member's own replica. A member that returns causes a gap.
+      if (read instanceof Inconclusive || (isUnwitnessed && isWorthRepeating)) this.#gap ??= 'possible'
+      else if (!isUnwitnessed) this.#endUnlisted(after, next)
 
       after = next
     }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseVersion } from '../../../src/content/records/encoding.ts'
 import type { Found } from '../../../src/content/records/types.ts'
+import { acceptPartial } from '../../../src/core/inconclusive.ts'
 import { bytes, Cluster, text, values } from './cluster.ts'
 
 test('a value is read back through any member, and the next version replaces it', async () => {
@@ -294,6 +295,17 @@ test('listing merges what the members hold, page by page', async () => {
     after = page.next
   } while (after !== undefined)
   assert.deepEqual(listed, keys)
+})
+
+test('a listing says when it rests on the own replica alone', async () => {
+  await using cluster = await Cluster.of(['a', 'b', 'c'])
+  await cluster.run(cluster.records('a').put('l/1', bytes('x'), { w: 'all' }))
+  const isUnwitnessed = async () => acceptPartial(await cluster.run(cluster.records('a').list('l/'))).isUnwitnessed
+
+  await cluster.crash('b')
+  assert.equal(await isUnwitnessed(), false)
+  await cluster.crash('c')
+  assert.equal(await isUnwitnessed(), true)
 })
 
 test('bad input gets a clear error', async () => {

@@ -34,7 +34,8 @@ function following(cids) {
       world.pages++
       const rest = world.cids.map(recordOf).filter(({ key }) => key > after)
       const entries = rest.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, 10)
-      const page = { entries, next: rest.length > 10 ? entries.at(-1).key : undefined }
+      const next = rest.length > 10 ? entries.at(-1).key : undefined
+      const page = { entries, next, isUnwitnessed: world.isUnwitnessed }
       return world.isConclusive ? page : new Inconclusive(page, new Error('too few answered'))
     },
   }
@@ -83,6 +84,23 @@ test('a copy without a record ends, on whichever page it would be, unless too fe
   world.isConclusive = true
   await world.stepAfter(60_000)
   assert.deepEqual(world.published(), world.cids)
+})
+
+test('a copy stays if only the own replica lacks its record, until another member says so too', async () => {
+  const cids = cidsOf(3)
+  const world = following(cids)
+  await world.stepAfter(0)
+
+  world.cids = []
+  world.isUnwitnessed = true
+  world.reportGap('likely')
+  assert.equal((await world.stepAfter(1_000)).delayMs, Number.POSITIVE_INFINITY)
+  assert.deepEqual(world.published(), cids)
+
+  world.isUnwitnessed = false
+  world.reportGap('likely')
+  await world.stepAfter(1_000)
+  assert.deepEqual(world.published(), [])
 })
 
 test('an unpublished copy is hidden even if the table cannot be written', async (t) => {
