@@ -52,7 +52,7 @@ test('a member that was off is named, and applies a list before it serves, and l
 
   await edge.stop()
   const later = newSite()
-  const { cid: laterRoot } = await anna.peer.addAll(later.entries)
+  const { cid: laterRoot } = await anna.peer.addAll(later.entries, { wait: 2 })
   const laterBad = await cidAt(anna.peer, `${laterRoot}/films/bad.bin`)
   const list = listOf(legacyHashOf(`${site.bad}/`), `/ipfs/${laterRoot}/films/bad*`)
   assert.deepEqual((await anna.peer.deny.import(list, { name: 'list' })).unconfirmed, [edge.id])
