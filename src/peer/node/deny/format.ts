@@ -86,36 +86,48 @@ function parsePath(item: string): PathRule | undefined {
 
 /** Yields the lines of a list that are neither header, comment nor empty, in batches. Throws REQUEST_INVALID. */
 export async function* parseList(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<ListLine[]> {
-  // The first lines wait here until it is known whether they are a header.
-  let beginning: ListLine[] | undefined = []
-  let beginningLength = 0
-  let number = 0
+  let linesBefore = 0
 
-  for await (const texts of linesIn(bytes)) {
-    let batch: ListLine[] = []
+  for await (const texts of withBlankHeader(linesIn(bytes))) {
+    yield parseLines(texts, linesBefore)
+    linesBefore += texts.length
+  }
+}
 
-    for (const untrimmed of texts) {
-      const text = untrimmed.trim()
-      number++
-      beginningLength += untrimmed.length + 1
+function parseLines(texts: readonly string[], linesBefore: number): ListLine[] {
+  const lines: ListLine[] = []
 
-      if (beginning && text === '---') {
-        requireHeader(beginning)
-        beginning = undefined
-      } else if (text !== '' && !text.startsWith('#')) {
-        const waiting = beginning ?? batch
-        waiting.push({ number, text, rule: ruleIn(text) })
+  for (const [at, untrimmed] of texts.entries()) {
+    const text = untrimmed.trim()
+    if (text !== '' && !text.startsWith('#')) lines.push({ number: linesBefore + at + 1, text, rule: ruleIn(text) })
+  }
+  return lines
+}
+
+/** The first lines wait until it is known whether they are a header. They wait unparsed, for the reason at `linesIn`. */
+async function* withBlankHeader(batches: AsyncIterable<string[]>): AsyncGenerator<string[]> {
+  const waiting: string[][] = []
+  let isBeginning = true
+  let length = 0
+
+  for await (const texts of batches) {
+    for (let at = 0; isBeginning && at < texts.length; at++) {
+      const endsHeader = texts[at]!.trim() === '---'
+      if (endsHeader) {
+        requireHeader(parseLines([...waiting.flat(), ...texts.slice(0, at)], 0))
+        for (const earlier of waiting) earlier.fill('')
+        texts.fill('', 0, at + 1)
       }
 
-      if (beginning && beginningLength > denyLimits.headerCharactersMax) {
-        batch = beginning
-        beginning = undefined
-      }
+      length += texts[at]!.length + 1
+      isBeginning = !endsHeader && length <= denyLimits.headerCharactersMax
     }
-    yield batch
+
+    waiting.push(texts)
+    if (!isBeginning) yield* waiting.splice(0)
   }
 
-  if (beginning) yield beginning
+  yield* waiting
 }
 
 /** Only hints or a comment may follow a rule. Anything else shows a path whose spaces are not encoded. */
@@ -135,9 +147,12 @@ function requireHeader(lines: readonly ListLine[]): void {
   }
 }
 
-/** A batch has the lines of at most `sliceBytes`, so that the caller can take breaks. */
+/**
+ * A batch has the lines of at most `sliceBytes`. If a hundred rules were alive at once, V8 would allocate all later ones
+ * in its old generation, and reading half a million would take 100 MB more.
+ */
 async function* linesIn(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string[]> {
-  const sliceBytes = 16_384
+  const sliceBytes = 4_096
   let decoder: TextDecoder | undefined
   let rest = ''
 
