@@ -150,7 +150,7 @@ export class FolderSealing implements Sealing, Disposable {
     for (const root of earlier) {
       if (absent.includes(root)) continue
       await this.index
-        .addManifest(session, root, options)
+        .addManifest(pool.groups.manifestReader(session, options), root, options)
         .catch(loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal))
     }
 

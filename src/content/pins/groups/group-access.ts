@@ -270,7 +270,7 @@ export class Groups {
 
   /**
    * Runs work that reads a group's manifest, from the store or from others. Undefined if no member that answers has the
-   * manifest's root.
+   * manifest's root. The reader throws NOT_KEPT for any other node that no online member has.
    */
   async withManifest<T>(
     pin: GroupPin,
@@ -289,7 +289,27 @@ export class Groups {
       patienceMs: groupTimes.probeMs,
       signal,
     })
-    return await work(session, root)
+    return await work(this.manifestReader(session, { first, signal }), root)
+  }
+
+  /**
+   * Wraps a fetch session for reading manifests. A writer that is lost while others fetch its manifest leaves a root
+   * without the nodes below it. The session would search for those until its patience ends, so the members are asked
+   * about each node that is late. Throws NOT_KEPT if they all lack it.
+   */
+  manifestReader(session: BlockReader, options: Abortable & { first?: readonly PeerId[] }): BlockReader {
+    const requireKept = async (cid: CID): Promise<void> => {
+      const { absent, isComplete } = await this.#probe([cid], options)
+      if (absent.length > 0 && isComplete) throw notKept(cid)
+    }
+
+    const get: BlockReader['get'] = (cid, readOptions) => {
+      const { promise, resolve, reject } = Promise.withResolvers<Block>()
+      const cancel = this.#deps.clock.timer(groupTimes.lateNodeMs, () => void requireKept(cid).catch(reject))
+      session.get(cid, readOptions).then(resolve, reject)
+      return promise.finally(cancel)
+    }
+    return { get }
   }
 
   /** True if every online member has answered, and together they lack some node of a group's manifest. */
@@ -318,7 +338,7 @@ export class Groups {
       if (absent.length === 0) return await session.get(cid, options)
 
       if (isComplete) isLost = true
-      throw new PinsError('NOT_KEPT', `no member that answered has ${cid}`)
+      throw notKept(cid)
     }
 
     const contents = await readManifest({ get }, root, options).catch(
@@ -422,4 +442,8 @@ export class Groups {
   isAway(peer: PeerId): boolean {
     return !this.#deps.presence.seesPeer(peer) && !this.#deps.presence.hasLeft(peer)
   }
+}
+
+function notKept(cid: CID): PinsError {
+  return new PinsError('NOT_KEPT', `no member that answered has ${cid}`)
 }

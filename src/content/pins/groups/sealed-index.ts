@@ -7,7 +7,7 @@
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { sentenceOf } from '../../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import { Turns } from '../../../base/turns.ts'
@@ -168,11 +168,15 @@ export class SealedIndex implements Disposable {
     using lease = store.lease('manifest')
     const canCompare = lastIndexed !== undefined && (await this.#hasAllBlocks(lastIndexed))
     const from = canCompare ? lastIndexed : undefined
-    const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
+    const difference = await groups
+      .withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
+      .catch((error: unknown) => {
+        if (codeOf(error) !== 'NOT_KEPT') throw error
+      })
 
     if (!difference) {
-      // No member that answers has this manifest: its writer may have gone offline before anybody fetched it. Index the
-      // revisions that the holders have instead.
+      // The members that answer lack some of this manifest: its writer may have gone offline before anybody fetched it.
+      // Index the revisions that the holders have instead.
       const { held } = await groups.heldContents(groupKey, pin)
       for (const { live, retired } of held) await this.#names.add([...live, ...retired])
       return
