@@ -97,7 +97,7 @@ export class GroupProofs {
  * False if the member that tracks the group's copies reports that no online machine has one. Waiting would not help
  * such a group, so it does not hold up all manifests. Those that list its blocks are still kept, because it is weak.
  */
-function mayGainCopies(group: GroupState): boolean {
+export function mayGainCopies(group: GroupState): boolean {
   const hasReport = Boolean(group.report)
   return !hasReport || !isDown(group)
 }

@@ -78,6 +78,8 @@ export class LiveSet implements StoredSet {
   readonly #stopWatchingBySet = new Map<string, () => void>()
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
   readonly #stale = new Set<string>()
+  /** Groups whose newest manifest could not be read at the last attempt. */
+  readonly #unavailable = new Set<string>()
   /** Groups whose record is on its way to its coordinator. */
   readonly #publishing = new Set<string>()
   readonly #index: LiveIndex
@@ -130,6 +132,11 @@ export class LiveSet implements StoredSet {
   /** False while a known change of a manifest has not been read. */
   get isCurrent(): boolean {
     return this.#stale.size === 0
+  }
+
+  /** The groups with a change that has not been read. Undefined unless reading each of them has failed. */
+  get unreadable(): ReadonlySet<string> | undefined {
+    return this.#stale.isSubsetOf(this.#unavailable) ? new Set(this.#stale) : undefined
   }
 
   /** True while a change that may have removed blocks has not been read: `covered` may not hold any more. */
@@ -259,6 +266,7 @@ export class LiveSet implements StoredSet {
     for (const key of [...this.#stale]) {
       const pin = this.records.get(key)
       this.#stale.delete(key)
+      this.#unavailable.delete(key)
       if (!pin) {
         await this.invalidate()
         await local.drop(key, { kind: 'ended' })
@@ -269,7 +277,10 @@ export class LiveSet implements StoredSet {
         log.debug(`the manifest of ${key} is unavailable: ${sentenceOf(error)}`)
         return false
       })
-      if (!isRead) this.#stale.add(key)
+      if (!isRead) {
+        this.#stale.add(key)
+        this.#unavailable.add(key)
+      }
       signal?.throwIfAborted()
     }
 
