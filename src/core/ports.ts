@@ -161,6 +161,8 @@ export interface LeaseOptions {
   isLasting?: boolean
   /** The blocks may be acknowledged without a pin, so automatic garbage collections keep them for a day. */
   isUnpinned?: boolean
+  /** Decides whether each new block fits, and the store then frees no space for it. A writer waits for its promise. */
+  beforeWrite?: ((sizeBytes: number) => Promise<unknown> | undefined) | undefined
 }
 
 /** A fetch whose blocks survive automatic garbage collections for a week, unless it is finished or canceled. */

@@ -31,6 +31,8 @@ export interface KeptBeside {
   end(): Promise<void>
 }
 
+export type GraceKind = 'released' | 'fetches' | 'writes'
+
 /** A time at the start of a row's key, so that the rows sort by it. */
 const sortable = (ms: number): string => String(Math.floor(ms)).padStart(16, '0')
 
@@ -59,7 +61,7 @@ export class Grace {
     return !hasRows(this.#writes) && !hasRows(this.#fetches) && !hasRows(this.#released) && !this.beside?.bytes
   }
 
-  /** About how much `end` and a collection would free. */
+  /** About how much the end of all grace periods would free. */
   get bytes(): number {
     return this.#deps.catalog.counts.graceBytes + (this.beside?.bytes ?? 0)
   }
@@ -130,16 +132,21 @@ export class Grace {
     this.#deps.catalog.generation++
   }
 
-  /** Ends all grace periods. */
-  async end(): Promise<void> {
-    await this.endUnfinished()
-    await deleteRows(this.#released, rowBatches(this.#released))
+  /** Ends the grace periods of one kind. False if there were none. */
+  async end(kind: GraceKind): Promise<boolean> {
+    const table = { released: this.#released, fetches: this.#fetches, writes: this.#writes }[kind]
+    const beside = kind === 'fetches' ? this.beside : undefined
+    const hadAny = hasRows(table) || Boolean(beside?.bytes)
+
+    await beside?.end()
+    await deleteRows(table, rowBatches(table))
+    return hadAny
   }
 
   /** Ends those of writes and fetches. */
   async endUnfinished(): Promise<void> {
-    await this.beside?.end()
-    for (const table of [this.#writes, this.#fetches]) await deleteRows(table, rowBatches(table))
+    await this.end('fetches')
+    await this.end('writes')
   }
 
   /** For a collection: drops the periods that have ended, and returns a test for the blocks of the others. */

@@ -18,6 +18,7 @@ export class StoreLease implements Lease {
   readonly isCache: boolean
   readonly isLasting: boolean
   readonly isUnpinned: boolean
+  readonly beforeWrite: LeaseOptions['beforeWrite']
   newBytes = 0
   readonly #end: (lease: StoreLease) => void
 
@@ -30,6 +31,7 @@ export class StoreLease implements Lease {
       isCache = false,
       isLasting = false,
       isUnpinned = false,
+      beforeWrite,
     }: LeaseOptions,
     { generation, end }: { generation: number; end: (lease: StoreLease) => void },
   ) {
@@ -42,6 +44,7 @@ export class StoreLease implements Lease {
     this.isCache = isCache
     this.isLasting = isLasting
     this.isUnpinned = isUnpinned
+    this.beforeWrite = beforeWrite
     this.#end = end
   }
 

@@ -22,7 +22,15 @@ import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { type Block, impliedBytes, type LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockReference, BlockStore, BlockWriter, Clone, CloneRange, PreparedRows } from '../../core/ports.ts'
+import type {
+  BlockReference,
+  BlockStore,
+  BlockWriter,
+  Clone,
+  CloneRange,
+  LeaseOptions,
+  PreparedRows,
+} from '../../core/ports.ts'
 import { cloneName, type FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { staysInCatalog } from './disks/packs.ts'
@@ -54,7 +62,7 @@ export interface WriterDeps {
    * The writer's lease. With `isHeld`, written and touched blocks count as held for the cluster, and the writer adds to
    * `newBytes` the size of each that was not held before.
    */
-  leased: { readonly generation: number; readonly isHeld: boolean; readonly isCache?: boolean; newBytes: number }
+  leased: Pick<LeaseOptions, 'isCache' | 'beforeWrite'> & { generation: number; isHeld: boolean; newBytes: number }
   /** Learns of the large blocks that this writer has made durable. */
   fresh?: Pick<FreshBlocks, 'note'> | undefined
   /** Set if the written and touched blocks get a grace period. */
@@ -141,7 +149,8 @@ export class StoreWriter implements BlockWriter {
 
     const measuring = this.#allowance?.beforeWrite(block)
     if (measuring) await abortable(measuring, options.signal)
-    const makingRoom = this.#room?.beforeWrite(block.bytes.byteLength)
+    const room = this.#leased.beforeWrite ? this.#leased : this.#room
+    const makingRoom = room?.beforeWrite?.(block.bytes.byteLength)
     if (makingRoom) await abortable(makingRoom, options.signal)
     if (this.#isFull()) await this.#waitForRoom(options)
     // The writer may have been disposed of during the wait, and would then never commit this block.

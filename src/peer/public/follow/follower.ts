@@ -24,6 +24,7 @@ import { withBase } from '../../sharing/tickets/follow/followed.ts'
 import { FollowedDirectory, type Updated } from '../../sharing/tickets/follow/from-store.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import type { KeptVersions } from './kept-versions.ts'
+import { ReserveWatch } from './reserve.ts'
 import { isRollback, type NameFollow, subjectOf, withMarks } from './row.ts'
 import { VersionSource } from './source.ts'
 import { StoredVersion } from './stored-version.ts'
@@ -213,9 +214,10 @@ export class NameFollower extends WakeableWorker {
     const before = this.follow
     this.standing = { state: 'updating' }
 
-    using lease = store.lease(`follow ${before.ref}`, { isForPin: true })
+    const reserve = new ReserveWatch(store.room)
+    using lease = store.lease(`follow ${before.ref}`, { isForPin: true, beforeWrite: reserve.guard() })
     const previous = await StoredVersion.of(store, before.current?.cid, options)
-    const { cid, parents, sources } = await source.fetch({ ...options, resolved, previous, lease })
+    const { cid, parents, sources } = await source.fetch({ ...options, resolved, previous, lease, reserve })
 
     const version = await StoredVersion.of(store, cid, options)
     if (!version.has(cid)) throw new NodeError('REF_NOT_FOUND', `a block of ${cid} was lost while it was fetched`)

@@ -1,35 +1,45 @@
-// Ends a fetch before it takes the disk's reserve. A stranger's content may be of any size, whatever it states.
-import { MiB } from '../../../base/quantities.ts'
+// Ends a fetch before it takes the room that the user needs. A stranger's content may be of any size, whatever it states.
 import { PinsError } from '../../../content/pins/errors.ts'
+import type { DiskSpace } from '../../../content/store/disk-space.ts'
+import type { GraceRoom } from '../../../content/store/grace-room.ts'
+import { storeLimits } from '../../../content/store/limits.ts'
 
-/** Others write to the disk too, and small blocks take more than their size, so the room is measured this often. */
-const measureEveryBytes = 4 * MiB
+/** Guards all writes of one version. */
+export class ReserveWatch {
+  readonly #room: Pick<GraceRoom, 'fitsStranger'>
+  readonly #full = new AbortController()
+  /** Aborts with NO_ROOM, so that the blocks which have arrived are not kept for another attempt. */
+  readonly signal = this.#full.signal
 
-export function noRoom(): PinsError {
-  return new PinsError('NO_ROOM', "it does not fit on the store's disk, whose reserve stays free")
-}
-
-/** `signal` aborts with NO_ROOM once the fetch that reports to `onProgress` has more than fits. */
-export async function watchReserve(
-  spareBytes: () => Promise<number>,
-  receivedBytes: () => number,
-): Promise<{ signal: AbortSignal; onProgress: () => void }> {
-  const full = new AbortController()
-  let allowedBytes = await spareBytes()
-  let measuredAtBytes = 0
-
-  const onProgress = (): void => {
-    const received = receivedBytes()
-    if (received > allowedBytes) full.abort(noRoom())
-    if (received - measuredAtBytes < measureEveryBytes) return
-
-    measuredAtBytes = received
-    spareBytes().then(
-      (spare) => {
-        allowedBytes = Math.min(allowedBytes, received + spare)
-      },
-      (error: unknown) => full.abort(error),
-    )
+  constructor(room: Pick<GraceRoom, 'fitsStranger'>) {
+    this.#room = room
   }
-  return { signal: full.signal, onProgress }
+
+  /** The `beforeWrite` of a lease. `space` measures the disk, if it is not the store's. */
+  guard(space?: () => Promise<DiskSpace>): (sizeBytes: number) => Promise<void> | undefined {
+    let allowedBytes = 0
+    let measuring: Promise<void> | undefined
+
+    const measure = async (): Promise<void> => {
+      const fits = await this.#room.fitsStranger(storeLimits.graceCheckBytes, space)
+      if (!fits)
+        this.#full.abort(new PinsError('NO_ROOM', "it does not fit on the store's disk beside twice the reserve"))
+
+      this.signal.throwIfAborted()
+      measuring = undefined
+    }
+
+    const beforeWrite = (sizeBytes: number): Promise<void> | undefined => {
+      // One measurement must not admit all the blocks that arrive together.
+      if (measuring) return measuring.then(() => beforeWrite(sizeBytes))
+
+      allowedBytes -= sizeBytes + storeLimits.entryBytes
+      if (allowedBytes > 0) return undefined
+
+      allowedBytes = storeLimits.graceCheckBytes
+      measuring = measure()
+      return measuring
+    }
+    return beforeWrite
+  }
 }

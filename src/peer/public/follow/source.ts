@@ -9,11 +9,9 @@ import { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { Seen } from '../../../content/files/read/dag.ts'
-import { spaceFor, spareOf } from '../../../content/store/disk-space.ts'
 import { impliedBytes, inlineBytes, isPrivateBlock } from '../../../core/block.ts'
 import { ipnsKeyOf } from '../../../core/ipns-name.ts'
 import type { BlockReader, FetchReport, Lease, LinksOf } from '../../../core/ports.ts'
-import type { Progress } from '../../../core/progress.ts'
 import { isOwnIpnsName } from '../../ground/pins/pin-of-ref.ts'
 import { type PathTarget, resolveWithParents } from '../../ground/pins/pinned-path.ts'
 import { type Content, contentOf } from '../../ground/reading/content.ts'
@@ -24,7 +22,7 @@ import { NodeError } from '../../home/errors.ts'
 import { servingRuleOf } from '../../node/network-wiring.ts'
 import type { openPublicNetwork } from '../outside/outside.ts'
 import { outsideResolvers, type PublicReadingDeps } from '../outside/public-reading.ts'
-import { noRoom, watchReserve } from './reserve.ts'
+import type { ReserveWatch } from './reserve.ts'
 import type { NameFollow } from './row.ts'
 import type { StoredVersion } from './stored-version.ts'
 
@@ -33,6 +31,7 @@ interface FetchRequest extends LongOptions {
   previous: StoredVersion
   /** Protects the new blocks. */
   lease: Lease
+  reserve: ReserveWatch
   signal: AbortSignal
 }
 
@@ -110,24 +109,20 @@ export class VersionSource implements AsyncDisposable {
 
   async #fetch(request: FetchRequest, { isOutside }: { isOutside: boolean }): Promise<Fetched> {
     const { ports, state } = this.#deps
-    const { resolved, previous, lease } = request
+    const { resolved, previous, lease, reserve } = request
     const online = state.needOnline()
 
-    const spareBytes = async (): Promise<number> => spareOf(await spaceFor(ports))
-    const reserve = await watchReserve(spareBytes, () => content.report().bytes)
     const limited = withFetchLimit({
       maxSize: this.#follow.maxSize,
       signal: AbortSignal.any([request.signal, reserve.signal]),
-      onProgress(progress: Progress): void {
-        reserve.onProgress()
-        request.onProgress?.(progress)
-      },
+      onProgress: request.onProgress,
     })
     const { signal, onProgress } = limited
 
     const { root } = resolved
+    const beforeWrite = reserve.guard(() => ports.home.space())
     await using content: Content = isOutside
-      ? await (await this.#openOutside()).contentOf(root, { signal, onProgress })
+      ? await (await this.#openOutside()).contentOf(root, { signal, onProgress, beforeWrite })
       : contentOf({ store: ports.readable, online }, { root, lease, signal, onProgress })
 
     const mayServe = isOutside ? undefined : servingRuleOf(online.components)
@@ -151,11 +146,8 @@ export class VersionSource implements AsyncDisposable {
       if (previous.has(cid)) return { cid, parents, sources: {} }
 
       await content.fetchDag(checked(cid), { signal, linksOf, copiesReferences: true })
-      const { bytes, sources } = content.report()
+      const { sources } = content.report()
       if (isOutside) await this.#copyIn(content, cid, { linksOf, lease, signal })
-
-      // Progress is not reported for every block.
-      if (bytes > 0 && spareOf(await spaceFor(ports, 1)) === 0) throw noRoom()
       return { cid, parents, sources }
     } catch (error) {
       content.noteFailure?.(error)

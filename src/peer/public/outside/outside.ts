@@ -11,7 +11,7 @@ import { spareOf } from '../../../content/store/disk-space.ts'
 import { openStore, type Store } from '../../../content/store/open.ts'
 import { inlineBytes } from '../../../core/block.ts'
 import type { PeerInfo } from '../../../core/peer.ts'
-import type { BlockStore, Lease, UnfinishedFetch } from '../../../core/ports.ts'
+import type { BlockStore, Lease, LeaseOptions, UnfinishedFetch } from '../../../core/ports.ts'
 import type { Progress, Reporting } from '../../../core/progress.ts'
 import { type Exchange, openExchange } from '../../../network/exchange/exchange.ts'
 import { newIdentity } from '../../../network/p2p/identity.ts'
@@ -42,8 +42,8 @@ interface OwnStore {
 }
 
 export interface Outside extends AsyncDisposable {
-  /** Reads a DAG. Its reads throw NO_ROOM before the disk of the home directory is full. */
-  contentOf(root: CID, options: Abortable & Reporting): Promise<Content>
+  /** Reads a DAG. Its reads throw NO_ROOM before the disk of the home directory is full, or as `beforeWrite` decides. */
+  contentOf(root: CID, options: Abortable & Reporting & Pick<LeaseOptions, 'beforeWrite'>): Promise<Content>
 }
 
 /** Finds providers and IPNS names in the DHT of `public.bootstrap`. Throws CONFIG_INVALID. */
@@ -144,13 +144,13 @@ function outsideOver(
   { store, unfinished, exchange, hints }: OwnStore & { exchange: Exchange; hints: PeerInfo[] },
   opened: Scope,
 ): Outside {
-  // No collection runs in this store, so the lease is only a formality of its writers.
-  const lease = store.lease('fetching from outside')
+  const contentOf: Outside['contentOf'] = async (root, { beforeWrite, ...options }) => {
+    // No collection runs in this store, so the lease need not end.
+    const lease = store.lease('fetching from outside', { beforeWrite })
 
-  const contentOf: Outside['contentOf'] = async (root, options) => {
     const full = watchRoom(memberStore.room, spareOf(await home.space()))
     const onProgress = (progress: Progress): void => {
-      full.onProgress(progress)
+      if (!beforeWrite) full.onProgress(progress)
       options.onProgress?.(progress)
     }
 

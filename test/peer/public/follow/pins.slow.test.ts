@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { dayMs } from '../../../../src/base/quantities.ts'
+import { Turns } from '../../../../src/base/turns.ts'
 import { link, storeOf } from '../../../interfaces/library/peers.ts'
 import { addText, open } from '../../../network/open/homes.ts'
 import { bytesOf, MiB } from '../../../twins/cluster.ts'
@@ -11,6 +12,24 @@ import { listAt } from '../publishing/stranger.ts'
 import { depsOf, followsOf, isStored, pinsOf, untilFollow, withAuthor } from './author.ts'
 
 const follow = { follow: true }
+
+/** Gives the peer a disk with a reserve of 10 MiB, which its store fills from now on. */
+function leaveFree(t, peer, freeBytes) {
+  const store = storeOf(peer)
+  const usedBytes = () => store.usage().bytes
+  const endBytes = usedBytes() + freeBytes
+  t.mock.method(depsOf(peer).home, 'space', async () => ({ freeBytes: endBytes - usedBytes(), totalBytes: 200 * MiB }))
+
+  // A block counts as used only after its commit.
+  const openWriter = store.writer.bind(store)
+  t.mock.method(store, 'writer', (lease) => {
+    const writer = openWriter(lease)
+    const put = writer.put.bind(writer)
+    const turns = new Turns()
+    writer.put = (block, options) => turns.run(() => put(block, options).then(() => writer.flush()))
+    return writer
+  })
+}
 
 test('a hub goes on following after a restart, fetches only the change, and keeps the old version for a week', async (t) => {
   const { name, publish, openPeer, sent } = await withAuthor(t)
@@ -51,6 +70,45 @@ test('the old version gives way when the disk is full', async (t) => {
   assert.equal(isStored(peer, first), false)
 })
 
+for (const where of ['an open peer', 'a member'])
+  test(`on ${where}, a version displaces none of the user's unpinned writes, and leaves room for more`, async (t) => {
+    const { name, publish, openPeer, member } = await withAuthor(t)
+    const peer = await (where === 'a member' ? member() : openPeer())
+    const options = { follow: true, public: where === 'a member' }
+    const own = (await peer.add(bytesOf(12 * MiB, 1), { pin: false })).cid
+    leaveFree(t, peer, 22 * MiB)
+
+    // The first would fit in the place of the user's write, and the second just above the reserve.
+    for (const sizeBytes of [16 * MiB, 10 * MiB]) {
+      await publish({ film: bytesOf(sizeBytes, sizeBytes) })
+      await assert.rejects(peer.pinAdd(name, options), { code: 'NO_ROOM' })
+    }
+
+    await peer.add(bytesOf(6 * MiB, 2))
+    assert.equal((await peer.stat(own, { offline: true })).local, true)
+  })
+
+test("old versions give way to a new one, and to the user's writes before earlier writes do", async (t) => {
+  const { name, publish, openPeer } = await withAuthor(t)
+  const peer = await openPeer()
+  const own = (await peer.add(bytesOf(MiB, 1), { pin: false })).cid
+  const adopt = async (film) => {
+    await publish({ film })
+    return (await peer.pinAdd(name, follow)).cid
+  }
+
+  const first = await adopt(bytesOf(6 * MiB, 2))
+  await adopt('short')
+  leaveFree(t, peer, 20 * MiB)
+  const third = await adopt(bytesOf(4 * MiB, 3))
+  assert.deepEqual([isStored(peer, first), isStored(peer, own)], [false, true])
+
+  await adopt('short again')
+  leaveFree(t, peer, 10 * MiB)
+  await peer.add(bytesOf(2 * MiB, 4))
+  assert.deepEqual([isStored(peer, third), isStored(peer, own)], [false, true])
+})
+
 test("the user's own pins and another follow's version are never released", async (t) => {
   const { author, name, publish, openPeer } = await withAuthor(t)
   const peer = await openPeer()
@@ -88,9 +146,8 @@ for (const [limit, code] of [
     const first = await publish({ old })
     await peer.pinAdd(name, options)
 
-    if (limit === 'the reserve')
-      t.mock.method(depsOf(peer).home, 'space', async () => ({ freeBytes: 11 * MiB, totalBytes: 200 * MiB }))
-    await publish({ old, more: bytesOf(3 * MiB, 2) })
+    if (limit === 'the reserve') leaveFree(t, peer, 22 * MiB)
+    await publish({ old, more: bytesOf(9 * MiB, 2) })
     await assert.rejects(peer.pinAdd(name, options), { code })
     assert.equal((await untilFollow(peer, ({ state }) => state === 'refused')).cid, first)
     assert.deepEqual(await pinsOf(peer), [first])

@@ -12,7 +12,7 @@ import { NameChecks } from '../../../../content/files/write/name-checks.ts'
 import { followDirectory } from '../../../../content/files/write/temporary.ts'
 import { writeTo } from '../../../../content/files/write/write.ts'
 import { PinsError } from '../../../../content/pins/errors.ts'
-import { diskSpace, spareOf } from '../../../../content/store/disk-space.ts'
+import { diskSpace } from '../../../../content/store/disk-space.ts'
 import type { Table } from '../../../../core/ports.ts'
 import { prefixed } from '../../../../core/prefixed.ts'
 import { requireWithin, type SizeLimit } from '../../../ground/reading/size-limit.ts'
@@ -170,13 +170,11 @@ export class FollowedDirectory {
   async #requireRoom(changes: readonly Change[], version: Sizes): Promise<void> {
     const extents = changes.flatMap(({ after }) => (after ? [version.extentOf(after.cid)] : []))
     const neededBytes = extents.reduce((sum, { bytes, blocks }) => sum + bytes + blocks * entryBytes, 0)
-    const fits = async (): Promise<boolean> => neededBytes <= spareOf(await diskSpace(this.#top))
-    if (await fits()) return
+    if (neededBytes === 0) return
 
     // The store may be on the same disk.
-    await this.#deps.store.room.make(neededBytes)
-    if (!(await fits()))
-      throw new PinsError('NO_ROOM', `it does not fit on the disk of '${this.#top}', whose reserve stays free`)
+    const fits = await this.#deps.store.room.fitsStranger(neededBytes, () => diskSpace(this.#top))
+    if (!fits) throw new PinsError('NO_ROOM', `it does not fit on the disk of '${this.#top}' beside twice the reserve`)
   }
 
   /** Returns the size of what it has staged. */
