@@ -2,9 +2,10 @@
 // tag is `@`, and then hashes of the name and of the version that the write expects, and a random part. Pure.
 import type { Random } from '../../base/random.ts'
 import { sha256Text } from '../../core/block.ts'
-import { tagOf } from './pin.ts'
+import { isRemoved, isTrash, type Pin, tagOf } from './pin.ts'
 
 const marker = '@'
+const followMarker = `${marker}+`
 
 /** With the name, the label of a pin that a name has made first. */
 export const nameLabelPrefix = 'name '
@@ -29,7 +30,13 @@ export function newNameTag(name: string, version: string, random: Random): strin
 
 /** The tag of the requests of a followed IPNS name. No hash of a name begins with `+`. */
 export function followTagOf(followId: string): string {
-  return `${marker}+${hashOf(followId, 12)}`
+  return followMarker + hashOf(followId, 12)
+}
+
+/** True if only followed names want this pin or, in the trash, have wanted it. A stranger has then chosen its content. */
+export function isOnlyFollowed(pin: Pick<Pin, 'pinRequests'>): boolean {
+  const requests = isTrash(pin) ? pin.pinRequests : pin.pinRequests.filter((request) => !isRemoved(request))
+  return requests.length > 0 && requests.every(({ id }) => id.startsWith(followMarker))
 }
 
 /** The tag of a request whose expiry came together with this name, and so does not wait for it. */

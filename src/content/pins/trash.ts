@@ -12,7 +12,7 @@ import { Inconclusive } from '../../core/inconclusive.ts'
 import type { Context } from './context.ts'
 import type { Replica } from './holder/copy-index.ts'
 import { pinLimits } from './limits.ts'
-import { isOfAnyName } from './name-tags.ts'
+import { isOfAnyName, isOnlyFollowed } from './name-tags.ts'
 import {
   cidVersionOf,
   endOf,
@@ -118,12 +118,20 @@ export function restored(pin: Pin, nowMs: number, version?: number): Pin {
   return withSuccessors(pin, isSelected, nowMs, undefined)
 }
 
-/** Chooses replicas in the trash to evict in order to free `needBytes`, the earliest removed first. */
-export async function oldestTrash(deps: Context, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
+/**
+ * Chooses replicas in the trash to evict in order to free `needBytes`, the earliest removed first. With
+ * `isForStranger`, it chooses only versions of followed names.
+ */
+export async function oldestTrash(
+  deps: Context,
+  needBytes: number,
+  { isForStranger, signal }: Abortable & { isForStranger?: boolean },
+): Promise<Replica[]> {
   const { holdings } = deps
 
-  loadDormantTrash(holdings, needBytes)
-  const trash = [...holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
+  const mayYield = (pin: Pin): boolean => !isForStranger || isOnlyFollowed(pin)
+  loadDormantTrash(holdings, needBytes, mayYield)
+  const trash = [...holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin) && mayYield(pin))
   trash.sort((a, b) => (endOf(a.pin) ?? 0) - (endOf(b.pin) ?? 0))
 
   const chosen: Replica[] = []
@@ -142,13 +150,13 @@ export async function oldestTrash(deps: Context, needBytes: number, { signal }: 
  * A *dormant* replica is only in the table, so `holdings.all` does not list it. This loads those in the trash into
  * memory, until they add up to `needBytes`.
  */
-function loadDormantTrash(holdings: Context['holdings'], needBytes: number): void {
+function loadDormantTrash(holdings: Context['holdings'], needBytes: number, mayYield: (pin: Pin) => boolean): void {
   let loadedBytes = 0
   for (const { key } of holdings.dormantTrash().take(pinLimits.workingMax)) {
     if (loadedBytes >= needBytes) break
 
     const loaded = holdings.get(key)
-    loadedBytes += loaded?.sizeBytes ?? 0
+    if (loaded && mayYield(loaded.pin)) loadedBytes += loaded.sizeBytes
   }
 }
 

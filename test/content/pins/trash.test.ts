@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import type { PinInfo } from '../../../src/api/pins.ts'
 import { sleep } from '../../../src/base/clock.ts'
+import { followTagOf } from '../../../src/content/pins/name-tags.ts'
 import {
   copiesOf,
   decodePin,
@@ -138,6 +139,44 @@ test('the trash is evicted for wanted pins, oldest first', async () => {
   await world.rest(5 * minuteMs)
   const there = await Promise.all(pins.map(async (dag) => (await world.holders(dag)).includes('B')))
   assert.deepEqual(there, [false, true, true, true])
+})
+
+test("a followed name's version evicts earlier versions, and none of the user's trash", async () => {
+  await using world = new World({ trashMs })
+  const [own, first, second, large] = [world.dag(), world.dag(), world.dag(), world.dag(6)]
+  await world.join('A', { capacity: 0 })
+  await world.join('B', { capacity: 2.5 * own.bytes })
+  const tag = followTagOf('any')
+  const pinAndRemove = async (dag, options) => {
+    await world.pin('A', dag, { copies: 1, ...options })
+    await world.rest(3 * minuteMs)
+    assert.ok((await world.holders(dag)).includes('B'))
+    await world.run(world.peer('A').pins.unpin(dag.root, options))
+    await world.rest()
+  }
+
+  await pinAndRemove(own, {})
+  await pinAndRemove(first, { tag })
+  await pinAndRemove(second, { tag })
+  await world.pin('A', large, { copies: 1, tag })
+  await world.rest(3 * minuteMs)
+  const there = await Promise.all([own, first, large].map(async (dag) => (await world.holders(dag)).includes('B')))
+  assert.deepEqual(there, [true, false, false])
+})
+
+test("a holder refuses a followed name's version that would leave less than twice its reserve", async () => {
+  await using world = new World({ trashMs })
+  await world.join('A', { capacity: 0 })
+  await world.join('B')
+  world.peer('B').store.room.space = async () => ({ totalBytes: 1e9, freeBytes: 3e6, reserveBytes: 2e6 })
+
+  const [own, version] = [world.dag(), world.dag()]
+  await world.pin('A', version, { copies: 1, tag: followTagOf('any') })
+  await world.rest()
+  await world.pin('A', own, { copies: 1 })
+  await world.rest()
+  const there = await Promise.all([own, version].map(async (dag) => (await world.holders(dag)).includes('B')))
+  assert.deepEqual(there, [true, false])
 })
 
 test('a restored pin is not evicted, even by a holder that has not been notified yet', async () => {

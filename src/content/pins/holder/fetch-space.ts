@@ -4,17 +4,37 @@
 import type { Lease } from '../../../core/ports.ts'
 import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
+import { isOnlyFollowed } from '../name-tags.ts'
 import type { Reservation } from '../room.ts'
+import type { Attempt } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
 import { afterNoSpace, noObstacle, noRoom } from './decide.ts'
 import type { FetchStates } from './fetch-states.ts'
 import type { ProgressReports } from './progress-reports.ts'
 
+export interface Eviction {
+  /** The room is for a version of a followed name. */
+  isForStranger: boolean
+  signal: AbortSignal
+}
+
 interface FetchSpaceParts {
   states: FetchStates
   reports: ProgressReports
   /** Releases replicas in the trash to make room. Resolves to true if there were any. */
-  evictTrash: (needBytes: number, signal: AbortSignal) => Promise<boolean>
+  evictTrash: (needBytes: number, options: Eviction) => Promise<boolean>
+}
+
+/** Throws NO_ROOM if the replica is a version of a followed name, and would take disk space that the user needs. */
+export async function requireStrangerFits(
+  { store }: Context,
+  { replica }: Attempt,
+  absentBytes: number,
+): Promise<void> {
+  const { pin, wasHeld } = replica
+  if (wasHeld || !store.room || !isOnlyFollowed(pin) || (await store.room.fitsStranger(absentBytes))) return
+
+  throw new PinsError('NO_ROOM', 'the copy of a followed name does not fit on the disk beside twice the reserve')
 }
 
 export class FetchSpace {
@@ -33,8 +53,9 @@ export class FetchSpace {
   ): Promise<Reservation | undefined> {
     const { room } = this.#deps
 
+    const eviction = { isForStranger: isOnlyFollowed(replica.pin), signal }
     let verdict = room.verdict(needBytes)
-    if (verdict === 'full' && (await this.#holder.evictTrash(needBytes, signal))) verdict = 'later'
+    if (verdict === 'full' && (await this.#holder.evictTrash(needBytes, eviction))) verdict = 'later'
     if (verdict !== 'fits') {
       this.#noteNoSpace(replica, needBytes, verdict)
       return undefined

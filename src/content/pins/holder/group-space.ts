@@ -10,6 +10,7 @@ import type { Entry } from '../ports.ts'
 import type { Reservation } from '../room.ts'
 import type { Attempt } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
+import { requireStrangerFits } from './fetch-space.ts'
 
 /**
  * Releases the blocks that the revision `root` has dropped, since the new blocks may not fit otherwise. The dropped
@@ -25,12 +26,16 @@ export async function releaseDroppedBlocks({ holdings, room }: Context, replica:
 
 /** Reserves disk space, waiting for other downloads if the blocks do not fit beside them. Throws NO_ROOM. */
 export async function claimDisk(
-  { room, pendingWrites }: Context,
+  deps: Context,
   attempt: Attempt,
   absentBytes: () => number,
 ): Promise<Disposable | undefined> {
+  const { room, pendingWrites } = deps
+
   // The need is computed again after each wait, since another download may have brought some of the blocks.
   for (let bytes = absentBytes(); bytes > 0; bytes = absentBytes()) {
+    await requireStrangerFits(deps, attempt, bytes + (pendingWrites?.bytes ?? 0))
+
     const diskBytes = await room.diskFreeBytes(bytes)
     if (bytes > diskBytes) {
       attempt.onDiskFull(bytes)

@@ -31,7 +31,7 @@ import { afterFailure, type FetchState, isFailing, noObstacle, retryNow } from '
 import { fetchPin } from './fetch.ts'
 import { fetchBatch } from './fetch-batch.ts'
 import { fetchGroup } from './fetch-group.ts'
-import { FetchSpace } from './fetch-space.ts'
+import { type Eviction, FetchSpace } from './fetch-space.ts'
 import { FetchStates } from './fetch-states.ts'
 import { HoldRequests } from './hold-requests.ts'
 import { type Gate, HoldObstacles } from './obstacles.ts'
@@ -80,7 +80,7 @@ export class Holder extends WakeableWorker {
     const states = this.#states
     const wake = () => this.wake()
     const giveUp = (replica: Replica) => this.release(replica, { kind: 'unfinished' })
-    const evictTrash = (needBytes: number, signal: AbortSignal) => this.#evictTrash(needBytes, signal)
+    const evictTrash = (needBytes: number, options: Eviction) => this.#evictTrash(needBytes, options)
 
     const reports = new ProgressReports(deps, { states, losses: this.losses, wake })
     this.#reports = reports
@@ -412,11 +412,11 @@ export class Holder extends WakeableWorker {
    * Releases the oldest replicas in the trash to make room, and returns true if there were any. Does nothing while
    * custody is active; otherwise a member could destroy content by removing its pin and then filling its holders.
    */
-  async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
+  async #evictTrash(needBytes: number, options: Eviction): Promise<boolean> {
     const { room, custody, holdings, membership } = this.#deps
     if (needBytes > room.capacity || custody.isActive || pausesDeletion(membership)) return false
 
-    const trash = await oldestTrash(this.#deps, needBytes, { signal })
+    const trash = await oldestTrash(this.#deps, needBytes, options)
 
     for (const { key } of trash) {
       // The replica may have become dormant, or been requested again, while the records were read.
