@@ -284,7 +284,7 @@ export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
   const { deps, caller, signal } = context
 
   return deps.operations.run({ signal }, async (signal) => {
-    await requireUnnamed(deps.needOnline().components, cid, { signal })
+    await requireUnnamed(deps.needOnline().components, cid, { isByKubo: true, signal })
 
     // As in Kubo, a pin can be removed while another one contains its content.
     const unpublishes = publishes(context) && (await deps.publishing.isPublished(cid, signal))

@@ -270,3 +270,21 @@ test("the tree's name is a REF, and leaves a user's names alone", async () => {
   await peer.names.set('/kubo-files', value, { pin: true })
   assert.equal(await read('/by-ref'), 'read by its REF')
 })
+
+test('pin/rm of content that a name keeps suggests only what a client of Kubo can do', async () => {
+  const refusal = async (cid) => (await (await api.post(`pin/rm?arg=${cid}`)).json()).Message
+
+  await write('/kept', 'by the tree')
+  const { Hash: root } = await stat('/')
+  assert.match(await refusal(root), /root of the file tree.*'ipfs files rm'$/)
+  await files('rm?arg=/kept')
+  assert.ok(!(await pinsOf(peer)).includes(root))
+
+  const { cid } = await peer.add(Buffer.from('by a name'))
+  await peer.names.set('kept', cid)
+  assert.match(await refusal(cid), /run 'potluck name rm kept' first$/)
+  await peer.names.remove('kept')
+
+  await peer.names.publish(cid)
+  assert.match(await refusal(cid), /'ipfs name publish' first$/)
+})

@@ -8,8 +8,9 @@ import type { NameInfo } from '../../../api/names.ts'
 import type { PeerNames } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
-import { advise } from '../../../base/suggestions.ts'
+import { advise, type Sentence } from '../../../base/suggestions.ts'
 import { RecordsError } from '../../../content/records/errors.ts'
+import { fileTreeName } from '../../../content/records/name-keys.ts'
 import { parsePolicy, type SetOptions, watchNames } from '../../../content/records/names.ts'
 import { isUnanswered } from '../../../core/inconclusive.ts'
 import { parseIpnsName } from '../../../core/ipns-name.ts'
@@ -178,20 +179,39 @@ export function localResolvers(
   return { folder, names: { get: async (name) => names.peek(name) }, ipns: { resolve } }
 }
 
-/** Throws STILL_NAMED if a name of any kind points at this content, or at a path inside it, and QUORUM_UNAVAILABLE if one may. */
-export async function requireUnnamed(components: NameSources, cid: CID, options: Abortable): Promise<void> {
-  const name = await nameAt(components, cid, options).catch((cause: unknown) => {
+/**
+ * Throws STILL_NAMED if a name of any kind points at this content, or at a path inside it, and QUORUM_UNAVAILABLE if one
+ * may. `isByKubo` words the errors for a client of Kubo's RPC, which cannot skip this check.
+ */
+export async function requireUnnamed(
+  components: NameSources,
+  cid: CID,
+  { isByKubo = false, signal }: Abortable & { isByKubo?: boolean },
+): Promise<void> {
+  const name = await nameAt(components, cid, { signal }).catch((cause: unknown) => {
     if (!isUnanswered(cause)) throw cause
-    const why = advise`${cid} is kept, because a name may point to it (${option('force')} skips this check): ${sentenceOf(cause)}`
+    const remedy = isByKubo ? 'try again later' : advise`${option('force')} skips this check`
+    const why = advise`${cid} is kept, because a name may point to it (${remedy}): ${sentenceOf(cause)}`
     throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
   })
   if (name === undefined) return
 
+  throw new NodeError('STILL_NAMED', advise`${cid} is kept: ${isByKubo ? namedForKubo(name) : named(name)}`)
+}
+
+function named(name: string): Sentence {
   const first = isIpnsName(name)
     ? advise`point it elsewhere with '${commands.namePublish()}'`
     : advise`run '${commands.nameRm(name)}'`
-  const what = advise`the name '${name}' points to it; ${first} first, or use ${option('force')}`
-  throw new NodeError('STILL_NAMED', advise`${cid} is kept: ${what}`)
+  return advise`the name '${name}' points to it; ${first} first, or use ${option('force')}`
+}
+
+function namedForKubo(name: string): Sentence {
+  if (name === fileTreeName)
+    return "it is the root of the file tree, and stays until that changes, as by 'ipfs files rm'"
+  if (isIpnsName(name)) return `the name '${name}' points to it; point it elsewhere with 'ipfs name publish' first`
+
+  return advise`the name '${name}' points to it, which Kubo's RPC cannot change; run '${commands.nameRm(name)}' first`
 }
 
 type Defined<T> = { [K in keyof T]: Exclude<T[K], undefined> }
