@@ -1,10 +1,10 @@
-// `pin rm` of somebody else's IPNS name between real peers. The author cannot choose which of the user's pins ends.
+// `pin rm` and `pin set` of somebody else's IPNS name between real peers. The author cannot choose the pin.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../../../src/base/log.ts'
 import { openKuboApi } from '../../../../src/interfaces/http/kubo/open-listener.ts'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
-import { addText } from '../../../network/open/homes.ts'
+import { addText, homesFor } from '../../../network/open/homes.ts'
 import { followsOf, isStored, pinsOf, withAuthor } from './author.ts'
 
 for (const where of ['an open peer', 'a member'])
@@ -79,4 +79,21 @@ test("Kubo's pin/rm and pin/update of a name end only the pin that it has made",
   assert.match((await call(`pin/rm?arg=${name}`)).Message, /where its author chooses/)
   assert.match((await call(`pin/update?arg=${name}&arg=${other}`)).Message, /where its author chooses/)
   assert.deepEqual(await pinsOf(peer), [own, other].sort())
+})
+
+test('`pin set` of a name changes the pin that it has made, or none', async (t) => {
+  const { start } = await homesFor(t)
+  const peer = await start('member')
+  const author = await start('author')
+  await author.join((await peer.invite()).line)
+  const own = await addText(peer, 'mine', { copies: 2 })
+  const made = await addText(peer, 'one', { pin: false })
+  const { name } = await author.names.publish(own)
+  const lower = () => peer.pinSet(name, { copies: 1, lower: true })
+
+  await assert.rejects(lower(), { code: 'REQUEST_INVALID', message: /where its author chooses/ })
+
+  await peer.pinAdd(made, { copies: 2, label: name })
+  assert.deepEqual((await lower()).pins, [{ cid: made, before: 2, copies: 1 }])
+  assert.equal((await Array.fromAsync(peer.pinList())).find(({ cid }) => cid === own).copies, 2)
 })
