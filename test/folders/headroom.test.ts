@@ -48,7 +48,12 @@ for (const [first, second, code] of [
       const room = { diskFreeBytes: async () => disk.freeBytes }
       const claim = {
         folder: () => headroom.roomOf('id').claim(10, async () => disk.absentBytes),
-        replica: () => claimDisk({ room, pendingWrites }, { onDiskFull() {} }, () => disk.absentBytes),
+        replica: () =>
+          claimDisk(
+            { room, pendingWrites },
+            { replica: { pin: { pinRequests: [] } }, onDiskFull() {} },
+            () => disk.absentBytes,
+          ),
       }
       const granted = await claim[first]()
       const outcome = claim[second]().then(

@@ -6,7 +6,6 @@ import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { isOnlyFollowed } from '../name-tags.ts'
 import type { Reservation } from '../room.ts'
-import type { Attempt } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
 import { afterNoSpace, noObstacle, noRoom } from './decide.ts'
 import type { FetchStates } from './fetch-states.ts'
@@ -25,14 +24,12 @@ interface FetchSpaceParts {
   evictTrash: (needBytes: number, options: Eviction) => Promise<boolean>
 }
 
-/** Throws NO_ROOM if the replica is a version of a followed name, and would take disk space that the user needs. */
-export async function requireStrangerFits(
-  { store }: Context,
-  { replica }: Attempt,
-  absentBytes: number,
-): Promise<void> {
-  const { pin, wasHeld } = replica
-  if (wasHeld || !store.room || !isOnlyFollowed(pin) || (await store.room.fitsStranger(absentBytes))) return
+/** True for a new copy of a followed name's version. A repair is not limited, as its space was granted before. */
+export const isStrangersCopy = ({ pin, wasHeld }: Replica): boolean => !wasHeld && isOnlyFollowed(pin)
+
+/** Throws NO_ROOM if such a copy would take disk space that the user needs. */
+export async function requireStrangerFits({ store }: Context, absentBytes: number): Promise<void> {
+  if (!store.room || (await store.room.fitsStranger(absentBytes))) return
 
   throw new PinsError('NO_ROOM', 'the copy of a followed name does not fit on the disk beside twice the reserve')
 }

@@ -11,7 +11,7 @@ import { PinsError } from '../errors.ts'
 import { randomDescent } from '../sampling.ts'
 import { type Attempt, largerThanStated } from './attempt.ts'
 import { noRoom } from './decide.ts'
-import { requireStrangerFits } from './fetch-space.ts'
+import { isStrangersCopy, requireStrangerFits } from './fetch-space.ts'
 import { FreshSkips } from './fresh-skips.ts'
 import { newBytesOf } from './pin-space.ts'
 
@@ -19,7 +19,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   const { store, fetcher, holdings, room } = deps
   const { replica, signal } = attempt
   const { cid } = replica
-  if (!store.has(cid)) await requireStrangerFits(deps, attempt, replica.sizeBytes)
+  if (isStrangersCopy(replica) && !store.has(cid)) await requireStrangerFits(deps, replica.sizeBytes)
 
   // The blocks under this lease count against the space that this machine gives to the cluster.
   using lease = store.lease(`hold ${cid}`, { isHeld: true })

@@ -10,7 +10,7 @@ import type { Entry } from '../ports.ts'
 import type { Reservation } from '../room.ts'
 import type { Attempt } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
-import { requireStrangerFits } from './fetch-space.ts'
+import { isStrangersCopy, requireStrangerFits } from './fetch-space.ts'
 
 /**
  * Releases the blocks that the revision `root` has dropped, since the new blocks may not fit otherwise. The dropped
@@ -34,7 +34,7 @@ export async function claimDisk(
 
   // The need is computed again after each wait, since another download may have brought some of the blocks.
   for (let bytes = absentBytes(); bytes > 0; bytes = absentBytes()) {
-    await requireStrangerFits(deps, attempt, bytes + (pendingWrites?.bytes ?? 0))
+    if (isStrangersCopy(attempt.replica)) await requireStrangerFits(deps, bytes + (pendingWrites?.bytes ?? 0))
 
     const diskBytes = await room.diskFreeBytes(bytes)
     if (bytes > diskBytes) {
