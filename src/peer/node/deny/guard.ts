@@ -1,12 +1,13 @@
 // The checks with which every gateway, link and ticket applies the rules to a request. All throw CONTENT_DENIED.
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
 import type { Ref } from '../../../core/ref.ts'
+import { keyOfNode } from '../../../core/walk.ts'
 import { NodeError } from '../../home/errors.ts'
 import { denyLimits } from './limits.ts'
-import { type ContentPath, rootOfCid, rootOfName } from './roots.ts'
+import { type ContentPath, type PathRoot, rootOfCid, rootOfName } from './roots.ts'
 import type { DenyRules } from './rules.ts'
 import { Survey, type SurveyDeps } from './survey.ts'
 import type { WithheldBlocks } from './withheld.ts'
@@ -27,6 +28,8 @@ export class DenyGuard {
   readonly #deps: GuardDeps
   /** The trees in which `requireTree` has found nothing. */
   #cleanTrees = new Lru<string, true>(denyLimits.verdictsMax)
+  /** Requests begin with few directories, whose encodings for double hashes cost more than the lookups. */
+  readonly #roots = new Lru<string, PathRoot>(denyLimits.rootsMax)
 
   constructor(deps: GuardDeps) {
     this.#deps = deps
@@ -67,7 +70,7 @@ export class DenyGuard {
     if (this.#deps.rules.isEmpty) return []
 
     this.requireBlock(root)
-    const asked = { root: rootOfCid(root), path: pathOf(path) }
+    const asked = { root: path.length > 0 ? this.#rootOf(root) : rootOfCid(root), path: pathOf(path) }
     if (asked.path !== '') this.requirePaths([asked])
     return [asked]
   }
@@ -112,6 +115,14 @@ export class DenyGuard {
 
   requirePaths(paths: readonly ContentPath[]): void {
     if (paths.some((path) => this.#deps.rules.deniesPath(path))) throw contentDenied()
+  }
+
+  #rootOf(cid: CID): PathRoot {
+    const key = keyOfNode(cid)
+    // The CID may point into the bytes of a block, which the cache must not keep.
+    const root = this.#roots.get(key) ?? rootOfCid(CID.decode(Uint8Array.from(cid.bytes)))
+    this.#roots.set(key, root)
+    return root
   }
 }
 

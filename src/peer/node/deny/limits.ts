@@ -16,6 +16,8 @@ export const denyLimits = {
   pathsMax: 4_000_000,
   /** Cached verdicts on blocks. */
   verdictsMax: 8_192,
+  /** Cached encodings of directories' CIDs. */
+  rootsMax: 512,
 }
 
 export const denyTimes = {

@@ -49,7 +49,7 @@ export class RuleSet {
     this.#hasPlainRules = true
     if (rule.isPrefix) this.#prefixLengths.add(rule.path.length)
     if (rule.root === anyRoot) this.#hasRulesForAnyRoot = true
-    else if (rule.path !== '') this.#rootsWithPaths.add(tagOf(rule.root))
+    else if (rule.path !== '' || rule.isPrefix) this.#rootsWithPaths.add(tagOf(rule.root))
   }
 
   verdictOn(asked: ContentPath): Verdict | undefined {
@@ -70,7 +70,8 @@ export class RuleSet {
 
   /** The keys of all rules that would match. */
   #keysOf({ root, path }: ContentPath): string[] {
-    const keys = this.#hasPlainRules ? this.#plainKeysOf(root.key, path) : []
+    const mayHavePlainRule = this.#hasPlainRules && (path === '' || this.#rootsWithPaths.has(tagOf(root.key)))
+    const keys = mayHavePlainRule ? this.#plainKeysOf(root.key, path) : []
     if (this.#hasRulesForAnyRoot && path !== '') keys.push(...this.#plainKeysOf(anyRoot, path))
 
     for (const code of this.#hashCodes) {
