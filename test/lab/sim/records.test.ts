@@ -25,7 +25,7 @@ for (let from = 1; from <= seedsInAll; from += seedsAtATime) {
 // Seed 3 and each of these found a bug once: an update lost by compare-and-set, acknowledged writes that were dropped by a member
 // that left (twice) and by a stand-in that had become an owner, and a new member that forgot the others in a crash and decided alone.
 test('seeds that once exposed a bug find no violation', async () => {
-  for (const seed of [1099, 5993, 6027, 20175]) {
+  for (const seed of [106, 1099, 5993, 6027, 20175]) {
     const result = await run(seed)
     assert.equal(result.findings.length, 0, `seed ${seed}\n${recordsStoryOf(result).join('\n')}`)
   }

@@ -4,6 +4,7 @@
 
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { handledElsewhere } from '../../../base/failures.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { EarlyCopies } from '../coordinator.ts'
 import { strictLimits, strictTimes } from '../limits.ts'
@@ -50,6 +51,8 @@ export class AcceptRounds {
 
     const ownProposal = deciders === 'all' ? decidingProposal : proposal
     const ownVote = isVoter ? this.#voteHere(ownProposal) : undefined
+    // `vote` awaits it, unless this machine has left the cluster meanwhile. Its vote then does not count.
+    ownVote?.catch(handledElsewhere)
     const firstVoteAccepted = deciders === 'others' ? isAccepted(ownVote!) : undefined
 
     // The caller uses these functions to find out which replicas need no further copy.
