@@ -48,6 +48,7 @@ function linesOf(page: string): Line[] {
 /** Who types it: the first machine, unless the page says otherwise. */
 function machineOf({ text, comment, block }: Line): string {
   if (/rented machine/.test(comment) || /start --hub/.test(text)) return 'hub'
+  if (/potluck --home \/tmp\//.test(text)) return 'trial'
   if (/potluck join potluck2-/.test(block)) return 'attic'
   if (/departing machine|second machine/.test(comment)) return 'attic'
   if (/folder recover/.test(text)) return 'new'
@@ -79,6 +80,12 @@ async function real(machine: string, text: string): Promise<string> {
 
 async function start(machine: string, text: string): Promise<void> {
   running.set(machine, await shell.leaveRunning(machine, text, /is ready/))
+}
+
+/** Starts a peer whose home directory is new, and so lacks the machine's settings for tests. */
+async function startBeside(machine: string, text: string): Promise<void> {
+  const onFreePorts = text.replace(/(?<=\/tcp\/|127\.0\.0\.1:)\d+/g, '0')
+  await shell.leaveRunning(machine, `${onFreePorts} --no-mdns --no-upnp`, /is ready/)
 }
 
 /** What has to be so before a line makes sense. */
@@ -124,6 +131,7 @@ async function type(line: Line): Promise<void> {
   const machine = machineOf(line)
   await prepare(line)
   const text = await real(machine, line.text)
+  if (/^potluck --home \S+ start/.test(text)) return await startBeside(machine, text)
   if (/^potluck start/.test(text)) {
     await start(machine, text)
     if (machine === 'hub') known.hub = (await said('hub', 'potluck --json status')).match(/\/ip4[^"]*/)![0]
@@ -133,7 +141,7 @@ async function type(line: Line): Promise<void> {
   const { code, stdout, stderr } = await shell.type(machine, text)
   // A checkup that finds something has worked.
   assert.ok(code === 0 || (code === 1 && /doctor/.test(text)), `${line.text}\n${text}\n${code} ${stdout}${stderr}`)
-  if (/^potluck add /.test(text)) known.cid = stdout.trim()
+  if (/^potluck add |--home \S+ add /.test(text)) known.cid = stdout.trim()
   if (/^potluck invite$/.test(text)) known.invite = stdout.trim()
   if (/^potluck folder key/.test(text)) known.key = stdout.trim()
   if (/folder recover/.test(text)) await running.get('new')!()
@@ -165,7 +173,7 @@ export async function typePages(pages: string[]): Promise<void> {
     test(`${path} can be typed from its first line to its last`, { timeout: 280_000 }, async () => {
       if (path === 'README.md') {
         for (const name of ['desk', 'laptop']) await shell.machine(name, files)
-        for (const name of ['attic', 'hub', 'new']) await shell.machine(name)
+        for (const name of ['attic', 'hub', 'new', 'trial']) await shell.machine(name)
         await shell.machine('server', {}, { ordinary: true })
       } else known.cid = (await said('desk', 'potluck add photos')).trim()
       if (path === pages.at(-1)) for (const line of postponed) await type(line)
