@@ -41,6 +41,15 @@ export async function enterAsDevice(code) {
 
 const jsonHeaders = { 'content-type': 'application/json' }
 
+const changes = new EventTarget()
+
+/** Calls `listener` whenever an operation of this page that can change something has ended, until `signal` aborts. */
+export const onChanged = (listener, signal) => changes.addEventListener('change', listener, { signal })
+
+function announceChange({ headers }) {
+  if (headers.has('x-potluck-changes')) changes.dispatchEvent(new Event('change'))
+}
+
 async function send(path, { headers, ...options }) {
   const request = { method: 'POST', headers: { ...headers, 'x-potluck-page': pass() }, ...options }
   const response = await fetch(path, request).catch((error) => {
@@ -57,12 +66,19 @@ async function send(path, { headers, ...options }) {
 
 /**
  * Runs an operation, such as `folder/share` (see docs/reference/http.md). Returns its result, or an array if the
- * operation yields a sequence of results. Throws PeerError, whose message can be shown to the user.
+ * operation yields a sequence of results. Throws PeerError, whose message can be shown to the user. `isLookup` says
+ * that the call changes nothing, even if the operation needs more than the permission to read.
+ * @param {string} operation
+ * @param {object} [args]
+ * @param {{ signal?: AbortSignal | undefined, isLookup?: boolean }} [options]
  */
-export async function ask(operation, args = {}, { signal } = {}) {
+export async function ask(operation, args = {}, { signal, isLookup = false } = {}) {
   const headers = { ...jsonHeaders, accept: 'application/json' }
   const response = await send(`/api/v1/${operation}`, { headers, body: JSON.stringify(args), signal })
-  return await response.json()
+  const result = await response.json()
+
+  if (!isLookup) announceChange(response)
+  return result
 }
 
 const incompleteListCodes = ['QUORUM_UNAVAILABLE', 'PINS_UNREACHED', 'FOLDER_INCOMPLETE']
@@ -103,7 +119,7 @@ export async function follow(operation, args = {}, { signal, onProgress, onResul
   }
 
   // The response has one JSON object per line.
-  await forEachLine(response.body, handleLine)
+  await forEachLine(response.body, handleLine).finally(() => announceChange(response))
   return lastResult
 }
 
