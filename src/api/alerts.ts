@@ -59,6 +59,7 @@ export const alertOperations = {
     path: 'alerts/dismiss',
     summary: 'Dismiss, on all machines, the problem that an off-site copy is no longer kept',
     allows: 'manage',
+    needs: 'member',
     positional: positional<[id: string]>({ id: text('the ID of the problem') }),
     result: object({ id: text() }),
   }),

@@ -250,6 +250,7 @@ export const clusterOperations = {
     path: 'members',
     summary: 'List cluster members and their liveness',
     allows: 'read',
+    needs: 'member',
     gives: 'many',
     result: member,
   }),
@@ -264,6 +265,7 @@ export const clusterOperations = {
     path: 'leave',
     summary: 'Hand off all data and leave the cluster',
     allows: 'manage',
+    needs: 'member',
     options: { keepKeys: optional(flag('hand the access keys that would end to another admin; only on an admin')) },
     result: leaveResult,
   }),
@@ -271,6 +273,7 @@ export const clusterOperations = {
     path: 'forget',
     summary: 'Remove a permanently lost member, or stop dialing a hub',
     allows: 'manage',
+    needs: 'member',
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
     options: { acceptLoss: optional(flag('forget the member even if it is the only reader of a private folder')) },
     result: forgotten,
@@ -279,6 +282,7 @@ export const clusterOperations = {
     path: 'recover',
     summary: 'Resume strict operations after a majority of the members that store a record is lost for good',
     allows: 'manage',
+    needs: 'member',
     options: {
       acceptLoss: optional(flag('accept that writes held only by the lost members are gone; default: only report')),
     },
@@ -292,6 +296,7 @@ export const clusterOperations = {
     path: 'invite',
     summary: 'Create an invite for another machine',
     allows: 'manage',
+    needs: 'member',
     options: {
       hub: optional(flag('invite a hub, which relays but cannot read content')),
       role: optional(
@@ -327,12 +332,14 @@ export const clusterOperations = {
     summary:
       "Preview a copy at a friend's house: the folders to make private, the keys and links affected, and what third parties would learn",
     allows: 'manage',
+    needs: 'member',
     result: friendPreview,
   }),
   role: operation({
     path: 'role',
     summary: 'Change the role of a machine',
     allows: 'manage',
+    needs: 'member',
     positional: positional<[machine: string, role: Role]>({
       machine: text('machine name, peer ID or a suffix of the peer ID'),
       role: word(roles),
@@ -357,6 +364,7 @@ export const clusterOperations = {
     path: 'rotate',
     summary: 'Replace the cluster secret and distribute it to the members',
     allows: 'manage',
+    needs: 'member',
     options: { exclude: optional(list(text(), 'names or peer IDs of members to exclude immediately')) },
     result: object({ ...rotatedFields, unconfirmed }),
   }),

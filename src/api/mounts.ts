@@ -44,6 +44,7 @@ export const mountOperations = {
     path: 'mount/add',
     summary: 'Mount a folder, now and at every start; its files are fetched as they are read',
     allows: 'manage',
+    needs: 'member',
     positional: positional<[name: string, path: string]>({
       name: text('a folder'),
       path: path('an empty directory, which is created if it is missing'),

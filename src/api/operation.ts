@@ -8,6 +8,12 @@ import type { Fields, ObjectOf, Schema } from './schema.ts'
 export type Allows = 'read' | 'write' | 'manage'
 
 /**
+ * Where an operation works. `member`: only on a member of a cluster. `records`: also on a peer in the open network,
+ * which has names and keys of its own, but not on a cluster's hub. src/core/rights.ts has the roles that it needs.
+ */
+export type Needs = 'member' | 'records'
+
+/**
  * What an operation returns. `one`: a single result; `many`: a finite stream of results; `watch`: an endless stream;
  * `bytes`: raw content.
  */
@@ -34,6 +40,8 @@ export interface Operation<First extends unknown[] = never, F = unknown, R = unk
   readonly path: string
   readonly summary: string
   readonly allows: Allows
+  /** Absent if it works on every peer. The peer refuses it elsewhere, and the page does not offer it there. */
+  readonly needs?: Needs
   readonly positional: Positional<First>
   /** The schemas of the method's options. */
   readonly options: F
@@ -47,7 +55,7 @@ export interface Operation<First extends unknown[] = never, F = unknown, R = unk
 
 type Declared<First extends unknown[], F, R, G extends Gives> = Pick<
   Operation<First, F, R, G>,
-  'path' | 'summary' | 'allows' | 'body' | 'nullIfUnknown'
+  'path' | 'summary' | 'allows' | 'needs' | 'body' | 'nullIfUnknown'
 > & { positional?: Positional<First>; options?: F; gives?: G; result?: Schema<R> }
 
 /** Declares an operation. By default it has no arguments and no options, and `gives` is `one`. */
@@ -59,6 +67,15 @@ export function operation<
 >(declared: Declared<First, F, R, G>): Operation<First, F, R, G> {
   const defaults = { positional: positional({}), options: {}, gives: 'one', result: {} }
   return { ...defaults, ...declared } as unknown as Operation<First, F, R, G>
+}
+
+/** A copy of a table in which all operations have `needs`, except those with the keys in `except`. */
+export function needing<T extends object>(needs: Needs, table: T, { except = [] }: { except?: (keyof T)[] } = {}): T {
+  const entries = Object.entries(table).map(([key, declared]) => [
+    key,
+    except.includes(key as keyof T) ? declared : { ...declared, needs },
+  ])
+  return Object.fromEntries(entries)
 }
 
 /** The options that every method accepts: an abort signal and a progress listener. */

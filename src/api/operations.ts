@@ -19,7 +19,7 @@ import { importKubo } from './kubo-import.ts'
 import { linkOperations } from './links.ts'
 import { mountOperations } from './mounts.ts'
 import { nameOperations } from './names.ts'
-import type { Methods } from './operation.ts'
+import { type Methods, needing } from './operation.ts'
 import { overviewOperations } from './overview.ts'
 import { peerOperations, type StatusMethod } from './peer.ts'
 import { pinOperations } from './pins.ts'
@@ -41,12 +41,12 @@ export const operations = {
   setup,
   dag: dagOperations,
   dir: dirOperations,
-  names: nameOperations,
-  ipns: ipnsOperations,
-  deny: denyOperations,
-  folders: folderOperations,
-  keys: keyOperations,
-  kits: kitOperations,
+  names: needing('records', nameOperations, { except: ['publish', 'resolve'] }),
+  ipns: needing('records', ipnsOperations, { except: ['watch'] }),
+  deny: needing('records', denyOperations),
+  folders: needing('member', folderOperations, { except: ['hidden', 'locks'] }),
+  keys: needing('records', keyOperations),
+  kits: needing('member', kitOperations),
   links: linkOperations,
   overview: overviewOperations,
   service: serviceOperations,

@@ -81,6 +81,12 @@ const setting = object({
 })
 export type SettingInfo = TypeOf<typeof setting>
 
+const usable = object({
+  operations: list(text(), 'their routes, such as `pin/restore`; some options of one may still need an admin'),
+  isOpen: flag('true if this peer is in the open network'),
+})
+export type Usable = TypeOf<typeof usable>
+
 export const setupSteps = ['name', 'cluster', 'folder', 'login', 'done'] as const
 export type SetupStep = (typeof setupSteps)[number]
 
@@ -92,6 +98,12 @@ export const overviewOperations = {
     allows: 'manage',
     options: { step: optional(word(setupSteps, 'the step to save')) },
     result: object({ step: word(setupSteps) }),
+  }),
+  usable: operation({
+    path: 'usable',
+    summary: 'List the operations that work for this caller, given the network and the role of this machine',
+    allows: 'read',
+    result: usable,
   }),
   activity: operation({
     path: 'activity',

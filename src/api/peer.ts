@@ -260,6 +260,7 @@ export const peerOperations = {
     path: 'stop/check',
     summary: 'Check whether this member can stop without making anything unavailable; stops nothing',
     allows: 'read',
+    needs: 'member',
     result: stopCheck,
   }),
   ui,

@@ -218,6 +218,7 @@ export const pinOperations = {
     path: 'pin/set',
     summary: 'Change the number of copies of existing pins',
     allows: 'write',
+    needs: 'member',
     positional: positional<[ref?: CidText | CidText[]]>({
       ref: optional(either([cidText(), list(cidText())], 'one or more pins; omit it with `all`')),
     }),
@@ -243,6 +244,7 @@ export const pinOperations = {
     path: 'pin/restore',
     summary: 'Restore a removed or expired pin',
     allows: 'write',
+    needs: 'member',
     positional: byRef,
     result: pin,
   }),
@@ -263,6 +265,7 @@ export const pinOperations = {
     summary:
       'List, restore or release orphans: copies of which the cluster had no record when their machine returned from a long absence',
     allows: 'manage',
+    needs: 'member',
     options: {
       restore: optional(text('the ID of an orphan to replicate again')),
       release: optional(text('the ID of an orphan to delete on all machines that answer; cannot be undone')),

@@ -39,6 +39,7 @@ export const publishingOperations = {
     path: 'publish',
     summary: 'Pin the current CID of a REF, and serve it to the open network; those who fetch it can keep it for good',
     allows: 'manage',
+    needs: 'member',
     positional: byRefOrPath,
     options: {
       cwd,
@@ -52,6 +53,7 @@ export const publishingOperations = {
     path: 'publish/all',
     summary: 'Publish many REFs, and give the outcome for each in their order; one that fails does not stop the others',
     allows: 'manage',
+    needs: 'member',
     positional: positional<[refs: CidText[]]>({
       refs: list(cidText(), `at most ${publishedAtOnceMax} REFs or paths, as for \`publish\``),
     }),
@@ -69,6 +71,7 @@ export const publishingOperations = {
     summary:
       'Announce content in the open network, and wait until a DHT server or hub has the record; in a cluster, only published content',
     allows: 'write',
+    needs: 'records',
     positional: byRef,
     result: provided,
   }),
@@ -76,6 +79,7 @@ export const publishingOperations = {
     path: 'publish/ls',
     summary: 'List the published content',
     allows: 'read',
+    needs: 'member',
     gives: 'many',
     result: published,
   }),
@@ -83,6 +87,7 @@ export const publishingOperations = {
     path: 'unpublish',
     summary: 'End a publication, which stays pinned; it then fails if another publication contains the content',
     allows: 'manage',
+    needs: 'member',
     positional: positional<[cid: CidText]>({ cid: cidText() }),
     result: object({ cid: text(), note: optional(text('the members that may still serve it')), unconfirmed }),
   }),

@@ -79,6 +79,7 @@ export const risk = operation({
   summary:
     'Report what would be lost if a machine or a zone were lost now, counting only proven copies on other machines',
   allows: 'read',
+  needs: 'member',
   positional: positional<[machine?: string]>({
     machine: optional(text('machine name, peer ID or a suffix of the peer ID, or else a zone; default: this machine')),
   }),

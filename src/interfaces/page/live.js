@@ -12,7 +12,8 @@ const retryMs = 2_000
 /**
  * `link` is the state of the connection: `connecting`, `live`, `lost` or `refused`. `status`, `members`, `folders` and
  * `traffic` are the latest events of those topics, undefined until the first arrives. `isOutdated` means that the
- * peer's potluck version has changed since the page was loaded.
+ * peer's potluck version has changed since the page was loaded. `can` and `isOpenPeer` are what `useCan` and
+ * `useIsOpenPeer` give.
  */
 let state = { link: 'connecting' }
 const listeners = new Set()
@@ -48,6 +49,19 @@ export function useLive(pick) {
  */
 export const useDevice = () => useLive((live) => live.device)
 
+/**
+ * Returns `can`, which says whether an operation works on this machine for this user, as in `can('pin/restore')`. Known
+ * before any view is drawn.
+ * @returns {(path: string) => boolean}
+ */
+export const useCan = () => useLive((live) => live.can)
+
+/**
+ * Whether this peer is in the open network, where all that it stores is public. Known before any view is drawn.
+ * @returns {boolean}
+ */
+export const useIsOpenPeer = () => useLive((live) => live.isOpenPeer)
+
 /** Whether the peer answers. An effect that depends on it can repeat what failed during an outage. */
 export const useIsConnected = () => useLive((live) => live.link === 'live')
 
@@ -65,7 +79,7 @@ let cancelIdleTimer = () => {}
 let cancelHiddenTimer = () => {}
 
 /** Connects, and stays connected. `device` is what `useDevice` gives from then on. */
-export function watch(device) {
+export async function watch(device) {
   change({ device })
   connect()
   document.addEventListener('visibilitychange', () => {
@@ -73,6 +87,35 @@ export function watch(device) {
     if (document.hidden) cancelHiddenTimer = after(hiddenMs, disconnect)
     else if (!eventSource) connect()
   })
+
+  await learnOperations()
+}
+
+/** The facts that decide which operations work, as they were when the peer was last asked. Undefined after a failure. */
+let askedStanding
+let askCount = 0
+
+/** Asks which operations work, if the network, the membership or the role has changed since the last time. */
+async function learnOperations() {
+  const { status, members } = state
+  const standing = JSON.stringify([status?.network, status?.membership, members?.find(({ self }) => self)?.role])
+  if (standing === askedStanding) return
+
+  askedStanding = standing
+  askCount++
+  const thisAsk = askCount
+  // The next event repeats a failed request, and the connection's banner reports the failure.
+  const usable = await ask('usable').catch(() => undefined)
+  if (thisAsk !== askCount && state.can) return
+
+  if (!usable) {
+    askedStanding = undefined
+    return
+  }
+
+  const operations = usable.operations.join()
+  if (operations === state.operations && usable.isOpen === state.isOpenPeer) return
+  change({ operations, can: (path) => usable.operations.includes(path), isOpenPeer: usable.isOpen })
 }
 
 function disconnect() {
@@ -99,6 +142,7 @@ function applyEvent(topic, value) {
   // The loaded scripts belong to the release that served them, so another version makes the page outdated.
   const isNewer = topic === 'status' && state.status && state.status.version !== value.version
   change({ link: 'live', [topic]: value, ...(isNewer && { isOutdated: true }) })
+  void learnOperations()
 }
 
 /**

@@ -3,6 +3,7 @@
 // To add a view, export a component from a file in `views/`, and give it a name, title and icon in `allViews` below.
 // The name is the first part of its address (`#/folders`). Live data comes from `useLive` (live.js). Other data comes
 // from `ask` and `follow` (peer.js), which run the same operations as the CLI; declare new ones in src/api first.
+// Offer a control only if `useCan` (live.js) says that its operation works here.
 // words.js formats numbers, `parts/` has shared components, and colours and spacing are variables in style.css.
 // Text needs no escaping: templates never interpret it as markup.
 // `useEffect` and its cleanup run after the user can already act. Use `useLayoutEffect` to set an input, move the
@@ -10,8 +11,8 @@
 import { html, render } from 'htm/preact'
 import { useErrorBoundary, useLayoutEffect } from 'preact/hooks'
 import { DeviceDoor, enterDevice } from './device-door.js'
-import { useLive, watch } from './live.js'
-import { Frame } from './parts/frame.js'
+import { useCan, useLive, watch } from './live.js'
+import { Connection, Frame } from './parts/frame.js'
 import { enter, isDevicePage, pass } from './peer.js'
 import { usePlace } from './place.js'
 import { Activity } from './views/activity.js'
@@ -25,19 +26,21 @@ import { Search } from './views/search.js'
 import { Settings } from './views/settings.js'
 import { showBidiControls } from './visible-text.js'
 
-/** In navigation order. A view gets the remaining path segments as `names`, and the query string as `query`. */
+/**
+ * In navigation order. A view gets the remaining path segments as `names`, and the query string as `query`. It is
+ * offered only if the operation in `needs` works here.
+ */
 const allViews = [
-  { name: 'home', title: 'Home', icon: 'home', View: Home },
-  { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, isForDevices: true },
-  { name: 'content', title: 'Content', icon: 'list', View: Content, isBesideBrand: true },
-  { name: 'links', title: 'Links', icon: 'link', View: Links },
-  { name: 'machines', title: 'Machines', icon: 'machine', View: Machines },
-  { name: 'devices', title: 'Phones', icon: 'phone', View: Devices },
-  { name: 'activity', title: 'Activity', icon: 'activity', View: Activity },
-  { name: 'search', title: 'Search', icon: 'search', View: Search, isForDevices: true },
-  { name: 'settings', title: 'Settings', icon: 'settings', View: Settings, isBesideBrand: true },
+  { name: 'home', title: 'Home', icon: 'home', View: Home, needs: 'space' },
+  { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, needs: 'folder/ls' },
+  { name: 'content', title: 'Content', icon: 'list', View: Content, needs: 'content', isBesideBrand: true },
+  { name: 'links', title: 'Links', icon: 'link', View: Links, needs: 'link' },
+  { name: 'machines', title: 'Machines', icon: 'machine', View: Machines, needs: 'machines' },
+  { name: 'devices', title: 'Phones', icon: 'phone', View: Devices, needs: 'folder/places' },
+  { name: 'activity', title: 'Activity', icon: 'activity', View: Activity, needs: 'activity' },
+  { name: 'search', title: 'Search', icon: 'search', View: Search, needs: 'search' },
+  { name: 'settings', title: 'Settings', icon: 'settings', View: Settings, needs: 'settings', isBesideBrand: true },
 ]
-const views = allViews.filter(({ isForDevices }) => isForDevices || !isDevicePage)
 
 function Page({ isIn, refusal }) {
   const {
@@ -45,6 +48,8 @@ function Page({ isIn, refusal }) {
     query,
   } = usePlace()
   const link = useLive((live) => live.link)
+  const can = useCan()
+  const views = allViews.filter(({ needs }) => can?.(needs))
   const view = views.find((listed) => listed.name === name) ?? views[0]
   useLayoutEffect(() => scrollTo(0, 0), [view])
   const [failure] = useErrorBoundary((error) => console.error(error))
@@ -53,6 +58,7 @@ function Page({ isIn, refusal }) {
   if (failure) return html`<${Outdated} />`
   if (isSignedOut && isDevicePage) return html`<${DeviceDoor} refusal=${refusal} />`
   if (isSignedOut) return html`<${SignedOut} refusal=${refusal} />`
+  if (!view) return html`<main class="alone"><${Connection} /></main>`
 
   return html`<${Frame} views=${views} view=${view}><${view.View} names=${names} query=${query} /><//>`
 }
@@ -93,6 +99,6 @@ async function enterOwner() {
 }
 
 const { isIn, refusal, device } = await (isDevicePage ? enterDevice() : enterOwner())
-if (isIn) watch(device)
+if (isIn) await watch(device)
 showBidiControls()
 render(html`<${Page} isIn=${isIn} refusal=${refusal} />`, document.getElementById('page'))

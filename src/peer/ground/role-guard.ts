@@ -1,12 +1,13 @@
-// Checks this machine's role before each API operation. The other machines enforce the same rights themselves; this
-// check gives the user a clear error. A storage machine holds only encrypted data for others, and refuses every
-// operation that is not listed here.
-import { type Gives, listOperations } from '../../api/operation.ts'
+// Checks this machine's network and role before each API operation, and lists the operations that pass. The other
+// machines enforce the same rights themselves; this check gives the user a clear error. A storage machine holds only
+// encrypted data for others, and refuses every operation that is not listed here.
+import { listOperations, type Needs, type Operation } from '../../api/operation.ts'
 import { operations } from '../../api/operations.ts'
 import { CoreError } from '../../core/block.ts'
-import { type Action, actions, permissions, requireRight } from '../../core/rights.ts'
+import { type Action, actions, may, permissions, requireRight } from '../../core/rights.ts'
 import type { Home } from '../home/home.ts'
 import { secretsIn } from '../node/join.ts'
+import { hasRecords, requireMember } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
 import type { Reading } from './reading/reading.ts'
 
@@ -34,6 +35,7 @@ const storageOperations = new Set([
   'overview.settings',
   'overview.risk',
   'overview.setup',
+  'overview.usable',
   'overview.activity',
   'alerts.test',
   'service.status',
@@ -56,6 +58,25 @@ const emptyOnStorage = new Set(['folders.list', 'folders.hidden', 'folders.statu
 /** Operations that need the rights of another one. */
 const checkedAs: Record<string, string> = { friendPreview: 'invite', publishAll: 'publish' }
 
+/** Operations whose component checks a right, because other entry points reach it too. */
+const checkedByComponent: Record<string, Action> = {
+  'folders.remove': 'removeFolder',
+  'folders.merge': 'removeFolder',
+  'folders.purge': 'purgeVersions',
+  'folders.removeSnapshot': 'removeSnapshot',
+  'ipns.create': 'useIpnsKeys',
+  'ipns.import': 'useIpnsKeys',
+  'ipns.export': 'useIpnsKeys',
+  'ipns.remove': 'useIpnsKeys',
+  'ipns.restore': 'useIpnsKeys',
+  'deny.add': 'deny',
+  'deny.remove': 'deny',
+  'deny.import': 'deny',
+}
+
+/** Outside a cluster these give a more specific error themselves, or work for some arguments, as `forget` of a hub. */
+const refuseThemselves = new Set(['invite', 'rotate', 'forget', 'provide', 'pinSet', 'pinRestore'])
+
 interface GuardDeps {
   home: Home
   online: () => Online | undefined
@@ -76,19 +97,51 @@ export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): vo
     // For the path ['folders', 'list'], the owner is `peer.folders`.
     let owner: object = peer
     for (const key of path.slice(0, -1)) owner = Reflect.get(owner, key)
-    guard(owner, path, operation.gives, deps)
+    guard(owner, path, operation, deps)
   }
 
   // Guard the resolving of REFs too, because the gateway and links read content without calling an API operation.
-  guard(peer.reading, ['reading', 'resolve'], 'one', deps)
+  guard(peer.reading, ['reading', 'resolve'], { gives: 'one' }, deps)
+}
+
+/** The routes of the operations that work on this machine, at least without their restricted options. */
+export function usableOperations(online: Online): string[] {
+  const usable = listOperations(operations).filter(
+    ({ name, operation }) => isMet(operation.needs, online) && isAllowedByRole(name.join('.'), online),
+  )
+  return usable.map(({ operation }) => operation.path)
+}
+
+function isMet(needs: Needs | undefined, { components }: Online): boolean {
+  if (needs === undefined) return true
+  if (needs === 'records') return hasRecords(components)
+
+  return !components.isAlone && components.members.standing === 'member'
+}
+
+function isAllowedByRole(name: string, online: Online): boolean {
+  if (isStorageMachine(online) && !storageOperations.has(name)) return false
+
+  const { ledger, members } = online.components
+  if (members.standing !== 'member') return true
+
+  const needed = restrictedActionsOf(name).filter((action) => permissions[action].option === undefined)
+  if (checkedByComponent[name]) needed.push(checkedByComponent[name])
+  return needed.every((action) => may(ledger, members.self, action))
 }
 
 /** Wraps one method of `owner`. `gives` says whether it returns one result or a stream. */
-function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
+function guard(
+  owner: object,
+  path: readonly string[],
+  { gives, needs: declaredNeeds }: Pick<Operation, 'gives' | 'needs'>,
+  { home, online }: GuardDeps,
+): void {
   const name = path.join('.')
+  const needs = refuseThemselves.has(name) ? undefined : declaredNeeds
   const restrictedActions = restrictedActionsOf(name)
   const needsRights = restrictedActions.length > 0
-  const isAlwaysAllowed = storageOperations.has(name) && !needsRights
+  const isAlwaysAllowed = storageOperations.has(name) && !needsRights && !needs
   if (isAlwaysAllowed) return
 
   const key = path.at(-1)!
@@ -97,10 +150,15 @@ function guard(owner: object, path: readonly string[], gives: Gives, { home, onl
 
   Reflect.set(owner, key, (...args: never[]): unknown => {
     const running = online()
-    const needsNoCheck = running && !isStorageMachine(running) && !needsRights
+    const isMisplaced = running?.components.members.standing === 'none' && !isMet(needs, running)
+    const passesStorageCheck = storageOperations.has(name) || (running && !isStorageMachine(running))
+    const needsNoCheck = passesStorageCheck && !isMisplaced && !needsRights
     if (needsNoCheck) return method(...args)
 
-    const answer = () => checkAndCall(original, args, { home, online, running })
+    const answer = async () => {
+      if (isMisplaced) requireMember(running.components)
+      return await checkAndCall(original, args, { home, online, running })
+    }
     return gives === 'one' ? answer() : streamOf(answer)
   })
 }

@@ -58,7 +58,7 @@ function skip(event, main) {
 }
 
 /** Shows a banner if the connection is lost or the peer was updated. */
-function Connection() {
+export function Connection() {
   const link = useLive((live) => live.link)
   const isOutdated = useLive((live) => live.isOutdated)
   const who = useDevice() ? 'The machine that runs potluck' : 'potluck on this machine'

@@ -2,12 +2,12 @@
 // Their results are filtered to the folders that the device may read.
 import type { PeerEvent } from '../../../api/events.ts'
 import type { FolderInfo, ListedFolder } from '../../../api/folders.ts'
-import type { Match } from '../../../api/overview.ts'
+import type { Match, Usable } from '../../../api/overview.ts'
 import type { Status } from '../../../api/peer.ts'
 import { covers } from '../../buckets/grants.ts'
 import { version } from '../../home/version.ts'
 import { matchesInFolder, wordMatcher } from '../overview/search.ts'
-import { shownStatus } from './allowlist.ts'
+import { folderRules, shownStatus } from './allowlist.ts'
 import { type Access, openFolder } from './device-access.ts'
 
 export type Args = Record<string, unknown>
@@ -16,6 +16,7 @@ type Handler = (access: Access, args: Args) => AsyncIterable<unknown>
 /** Operations that are not about one folder, with the arguments that they accept. */
 export const filteredOperations: Readonly<Record<string, { args: readonly string[]; run: Handler }>> = {
   status: { args: [], run: status },
+  usable: { args: [], run: usable },
   events: { args: ['since'], run: events },
   search: { args: ['words', 'most'], run: search },
   'folder/ls': { args: ['partial'], run: list },
@@ -24,6 +25,16 @@ export const filteredOperations: Readonly<Record<string, { args: readonly string
 
 async function* status({ peer }: Access): AsyncGenerator<Pick<Status, 'name' | 'version'>> {
   yield { name: peer.settings.name, version }
+}
+
+async function* usable({ peer, grant, signal }: Access): AsyncGenerator<Usable> {
+  const isAllowed = (path: string): boolean =>
+    Object.hasOwn(filteredOperations, path) ||
+    folderRules[path]?.use === 'read' ||
+    (folderRules[path]?.use === 'write' && !grant.isReadOnly)
+
+  const { operations } = await peer.overview.usable({ signal })
+  yield { operations: operations.filter(isAllowed), isOpen: false }
 }
 
 async function* list({ peer, grant, signal }: Access, { partial }: Args): AsyncGenerator<ListedFolder> {

@@ -10,13 +10,14 @@ import { blockSpace } from '../../../content/store/disk-space.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { zoneNamed } from '../../findings/subject.ts'
 import { operationTimes } from '../../ground/limits.ts'
+import { usableOperations } from '../../ground/role-guard.ts'
 import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
 import { type Sample, SpaceLog } from '../../health/space-log.ts'
 import { readSettings } from '../../home/config.ts'
 import { withDiskDefaults } from '../../home/config-disks.ts'
 import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
-import { leftMachines } from '../../node/membership.ts'
+import { isInOpenNetwork, leftMachines } from '../../node/membership.ts'
 import { listActivity } from './activity-list.ts'
 import { contentPage } from './content-page.ts'
 import { FirstRun } from './first-run.ts'
@@ -86,6 +87,12 @@ export class Overview implements PeerOverview, Worker {
     this.#deps.operations.run(options, async () => {
       if (step !== undefined) await this.#firstRun.set(step)
       return { step: this.#firstRun.step }
+    })
+
+  usable: PeerOverview['usable'] = (options = {}) =>
+    this.#deps.operations.run(options, async () => {
+      const online = this.#deps.needOnline()
+      return { operations: usableOperations(online), isOpen: isInOpenNetwork(online.components) }
     })
 
   activity: PeerOverview['activity'] = ({ most = 100, verbose = false, ...options } = {}) =>
