@@ -291,7 +291,7 @@ async function folderReply(context: RequestContext, target: Resolved): Promise<R
   if (index) return await fileReply(context, target, index, 'index.html')
 
   const page = () => folderPage({ ...listingUrlsOf(asked), entries: entriesOf(context, target.block) })
-  return htmlReply(context, target, `"DirIndex-3_CID-${target.cid}"`, page)
+  return htmlReply(context, target, `"DirIndex-4_CID-${target.cid}"`, page)
 }
 
 async function indexOf({ content, denial, signal }: RequestContext, { cid }: Resolved): Promise<Resolved | undefined> {

@@ -70,11 +70,20 @@ export async function* folderPage({
 
 /** The page up to the start of its list: the title, a button that downloads everything, and the breadcrumbs. */
 function headingOf({ title, above, way, base }: Omit<FolderPage, 'entries'>): string {
-  const archiveLink = `<a class="all" href="${escaped(base)}/?format=tar">Save all</a>`
+  // The gateway decodes `filename` twice.
+  const filename = percentEncoded(percentEncoded(`${archiveName({ title, above, way })}.zip`))
+  const archiveLink = `<a class="all" href="${escaped(`${base}/?format=zip&filename=${filename}`)}">Save all</a>`
   const header = `<header><h1>${escaped(title)}</h1>${archiveLink}</header>`
   const breadcrumbs = way.map(({ name, href }) => `<a href="${escaped(href)}">${escaped(name)}</a>`).join('/')
 
   return `${pageHead(title, style)}${header}<p>Index of ${escaped(above)}${breadcrumbs}</p><ul>\n`
+}
+
+/** The directory's name. A root has one only if it is a domain. */
+function archiveName({ title, above, way }: Pick<FolderPage, 'title' | 'above' | 'way'>): string {
+  const root = way[0]?.name ?? ''
+  const isDomain = way.length === 1 && above === '/ipns/' && root.includes('.')
+  return isDomain ? root : title
 }
 
 function totalText(count: number): string {

@@ -28,6 +28,15 @@ test('directories come first, then files in natural order', async () => {
   assert.match(pieces.join(''), /1\.5 KiB.*4 entries/s)
 })
 
+test('"Save all" is a ZIP file that is named after the directory or the domain', async () => {
+  const archiveOf = async (page) => {
+    const pieces = await Array.fromAsync(folderPage({ ...common, ...page, entries: counted([], { read: 0 }) }))
+    return /format=zip&#38;filename=(.*)">Save all/.exec(pieces.join(''))[1]
+  }
+  assert.equal(await archiveOf({ title: '100% "a"' }), '100%2525%2520%2522a%2522.zip')
+  assert.equal(await archiveOf({ above: '/ipns/', way: [{ name: 'site.example', href: '' }] }), 'site.example.zip')
+})
+
 test('the page of a huge folder is sent while the folder is read', async () => {
   const count = { read: 0 }
   const names = Array.from({ length: 100_000 }, (_, index) => `file ${index}`)
