@@ -2,23 +2,19 @@
 // contain no secrets and need no session; the API calls they make do. They are served without a build step.
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { extname } from 'node:path'
 import type { FastifyInstance } from 'fastify'
 import * as commands from '../../advice/commands.ts'
-import { codeOf } from '../../base/errors.ts'
 import { advise } from '../../base/suggestions.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { PageLinks } from '../../peer/operations/page-links.ts'
 import { sendText } from './compress.ts'
+import { pageDirectory, pageTypes, readPageFile } from './page-files.ts'
 import type { Sessions } from './sessions.ts'
 
 export interface PageDeps {
   links: PageLinks
   sessions: Sessions
 }
-
-/** The directory of the page's files. The path resolves both from a checkout and from an installed `dist`. */
-const pageDirectory = new URL('../../../src/interfaces/page/', import.meta.url)
 
 /**
  * The page's libraries by import name. `script` selects a plain script next to the package's entry point, and `end` is
@@ -31,12 +27,6 @@ const libraries: Record<string, { script?: string; end?: string }> = {
   'htm/preact': {},
   uplot: { script: 'uPlot.iife.min.js', end: '\nexport default uPlot' },
   uqr: {},
-}
-
-const types: Record<string, string> = {
-  '.js': 'text/javascript; charset=utf-8',
-  '.css': 'text/css; charset=utf-8',
-  '.svg': 'image/svg+xml',
 }
 
 const importMap = JSON.stringify({
@@ -103,23 +93,14 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
 
     const { script = '', end = '' } = library
     const text = await readFile(new URL(script, import.meta.resolve(name)), 'utf8')
-    return await sendText(reply.headers({ ...commonHeaders, 'content-type': types['.js'] }), text + end)
+    return await sendText(reply.headers({ ...commonHeaders, 'content-type': pageTypes['.js'] }), text + end)
   })
 
   app.get('/page/*', async (request, reply) => {
-    const path = (request.params as { '*': string })['*']
-    // Allowing a dot only before the extension prevents path traversal.
-    const isPlainPath = /^([a-z0-9-]+\/)*[a-z0-9-]+\.\w+$/.test(path)
-    const type = isPlainPath ? types[extname(path)] : undefined
-    if (!type) return reply.callNotFound()
+    const file = await readPageFile((request.params as { '*': string })['*'])
+    if (!file) return reply.callNotFound()
 
-    try {
-      const bytes = await readFile(new URL(path, pageDirectory))
-      return await sendText(reply.headers({ ...commonHeaders, 'content-type': type }), bytes)
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT') return reply.callNotFound()
-      throw error
-    }
+    return await sendText(reply.headers({ ...commonHeaders, 'content-type': file.type }), file.bytes)
   })
 
   app.get('/favicon.ico', (_request, reply) => reply.redirect('/page/icon.svg'))

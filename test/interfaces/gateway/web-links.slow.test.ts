@@ -21,6 +21,8 @@ import {
 } from '../../../src/peer/sharing/links/web-protocol.ts'
 import { until } from '../../twins/until.ts'
 import { idOf, invited, temporary } from '../library/peers.ts'
+import { CuttingForwarder } from '../page/cutting-forwarder.ts'
+import { launchBrowser, noBrowser } from '../page/launch.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-web-'))
 const local = { home: join(directory, 'home'), listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
@@ -100,6 +102,32 @@ test('an upload arrives whole or not at all', async () => {
   await until('the file is written', () => existsSync(join(inbox, 'sent')))
   assert.ok((await readFile(join(inbox, 'sent'))).equals(film))
   assert.ok(!(await readdir(inbox)).includes('broken'))
+})
+
+test('the page of an upload link resumes, behind a proxy that refuses large requests', {
+  skip: noBrowser,
+}, async (t) => {
+  await owner.folders.create('party')
+  const target = await webLink({ upload: true }, 'party')
+  await using line = await CuttingForwarder.open(target)
+  const chromium = await launchBrowser(60_000)
+  t.after(() => chromium.close())
+
+  const page = await chromium.newPage()
+  page.setDefaultTimeout(60_000)
+  // The first write has the whole file.
+  await page.route(/offset=0/, (route) => route.fulfill({ status: 413 }), { times: 1 })
+  await page.goto(line.origin + new URL(target).pathname)
+
+  const cut = line.cutAfter(1_500_000)
+  await page.getByLabel('Or choose a whole folder').setInputFiles(join(directory, 'trip'))
+  await cut
+  await page.getByText('The connection is interrupted').waitFor()
+  line.isDown = false
+
+  await page.getByText('1 file sent').waitFor()
+  assert.ok((await buffer(owner.cat('party/trip/film.bin'))).equals(film))
+  assert.ok(line.sent < 4_200_000, `${line.sent} bytes were sent`)
 })
 
 test('stalled visitors leave the connection to the owner usable', async () => {

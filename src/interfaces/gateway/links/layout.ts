@@ -7,18 +7,22 @@ import { film, picture, style } from './style.ts'
 
 const hashOf = (text: string) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
 
-export const pagePolicy = [
-  "default-src 'none'",
-  `style-src ${hashOf(style)}`,
-  `script-src ${hashOf(script)}`,
-  "img-src 'self' data:",
-  "media-src 'self'",
-  "frame-src 'self'",
-  "connect-src 'self'",
-  "form-action 'self'",
-  "base-uri 'none'",
-  "frame-ancestors 'none'",
-].join('; ')
+/** `scripts` is the source of the scripts that a page may run besides the one that all have. */
+export const policyWith = (scripts: string): string =>
+  [
+    "default-src 'none'",
+    `style-src ${hashOf(style)}`,
+    `script-src ${hashOf(script)} ${scripts}`.trim(),
+    "img-src 'self' data:",
+    "media-src 'self'",
+    "frame-src 'self'",
+    "connect-src 'self'",
+    "form-action 'self'",
+    "base-uri 'none'",
+    "frame-ancestors 'none'",
+  ].join('; ')
+
+export const pagePolicy = policyWith('')
 
 const svgIcon = (drawing: string) => `<svg viewBox="0 0 24 24" aria-hidden="true">${drawing}</svg>`
 

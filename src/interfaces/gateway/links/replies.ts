@@ -1,5 +1,5 @@
-// The headers and reply builders that all link pages share. Caches must revalidate every response, and the secret URL
-// must not leak to other sites or search engines.
+// The headers and reply builders that all link pages share. Caches must revalidate every response and store no page,
+// and the secret URL must not leak to other sites or search engines.
 import type { Link } from '../../../peer/sharing/links/link-table.ts'
 import type { Reply } from '../reply.ts'
 import { pagePolicy } from './layout.ts'
@@ -27,6 +27,7 @@ export function page(status: number, body: NonNullable<Reply['body']>, more: Rep
   const headers = {
     ...common,
     ...more,
+    'cache-control': 'no-store',
     'content-type': 'text/html; charset=utf-8',
     'content-security-policy': pagePolicy,
   }

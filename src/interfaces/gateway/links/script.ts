@@ -1,4 +1,4 @@
-// The only script on link pages, which the Content-Security-Policy allows by its hash. Every file remains reachable
+// The script on all link pages, which the Content-Security-Policy allows by its hash. Every file remains reachable
 // without JavaScript.
 
 /**
@@ -115,84 +115,19 @@ for (const type of ['scroll', 'resize']) addEventListener(type, loadVisible, { p
 loadVisible()`
 
 /**
- * Sends the files of an upload link one by one, so that each has its own progress and result. A directory is sent as
- * soon as it is chosen or dropped.
+ * Some browsers keep a page in memory for the Back button, whatever its headers say. It is loaded again, because the
+ * link may have ended. A form shows no content, and may have uploads to continue.
  */
-const upload = `
-const form = document.querySelector('form[data-upload]')
-let queue = Promise.resolve()
+const back = `
+addEventListener('pageshow', (event) => {
+  if (!event.persisted || document.querySelector('form')) return
 
-const addRow = (path) => {
-  const row = document.createElement('li')
-  document.querySelector('.sent').prepend(row)
-  return (text, isWrong) => {
-    row.textContent = path + ': ' + text
-    row.className = isWrong ? 'wrong' : ''
-  }
-}
-
-// Without a file, this makes a directory. It returns whether the link has taken it.
-const send = async (path, file) => {
-  const say = addRow(path)
-  say('sending')
-
-  const names = (path.toWellFormed?.() ?? path).split('/').map(encodeURIComponent)
-  const request = new XMLHttpRequest()
-  request.upload.onprogress = ({ loaded, total }) => say(Math.floor(100 * loaded / (total || 1)) + ' %')
-  await new Promise((done) => {
-    request.onloadend = done
-    request.open('PUT', './' + names.join('/') + (file ? '?mtime=' + file.lastModified : '?directory'))
-    request.send(file)
-  })
-
-  const isTaken = request.status === 201
-  const hasReason = /^text.plain/.test(request.getResponseHeader('content-type'))
-  const reason = hasReason ? request.responseText : 'the connection broke, or the file is too large or unreadable'
-  say(isTaken ? 'received' : 'not sent, ' + reason, !isTaken)
-  return isTaken
-}
-
-const sendDropped = async (entry, path) => {
-  try {
-    if (entry.isFile) return await send(path, await new Promise((...ends) => entry.file(...ends)))
-    if (!await send(path)) return
-
-    // Each call gives some of the entries, and the last one none.
-    const reader = entry.createReader()
-    const read = () => new Promise((...ends) => reader.readEntries(...ends))
-    for (let children = await read(); children.length > 0; children = await read())
-      for (const child of children) await sendDropped(child, path + '/' + child.name)
-  } catch {
-    addRow(path)('not sent, it cannot be read', true)
-  }
-}
-
-const sendChosen = (input) => {
-  for (const file of input.files) queue = queue.then(() => send(file.webkitRelativePath || file.name, file))
-  input.value = ''
-}
-
-if (form) {
-  form.addEventListener('submit', (event) => {
-    event.preventDefault()
-    sendChosen(form.file)
-  })
-
-  form.nextSibling.hidden = false
-  form.nextSibling.addEventListener('change', (event) => sendChosen(event.target))
-
-  addEventListener('dragover', (event) => event.preventDefault())
-  addEventListener('drop', (event) => {
-    event.preventDefault()
-    for (const item of event.dataTransfer.items) {
-      const entry = item.webkitGetAsEntry()
-      if (entry) queue = queue.then(() => sendDropped(entry, entry.name))
-    }
-  })
-}`
+  document.body.remove()
+  location.reload()
+})`
 
 /** Every page carries its own copy, so comments, indentation and empty lines are removed. */
-const compact = [steps, pdf, gallery, upload]
+const compact = [steps, pdf, gallery, back]
   .join('\n')
   .replace(/^ *\/\/.*$/gm, '')
   .replace(/\n\s*/g, '\n')

@@ -29,7 +29,7 @@ import { page, plain } from './replies.ts'
 import { answerUpload } from './upload.ts'
 
 export interface LinkPagesDeps {
-  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive' | 'passwords'>
+  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive' | 'isClosed' | 'passwords'>
   reading: Pick<Reading, 'run' | 'takedowns'>
   thumbnails: Pick<Thumbnails, 'of'>
   readAhead?: ReadAheadBudget
@@ -92,7 +92,11 @@ export class LinkPages {
     if (form) return await send(formReply(link, form, headers))
 
     if (link.inbox) {
-      const visit = { link, names, search, isBrowser, nowMs: this.#deps.clock.nowMs() }
+      const isFormRequest = !request.body && names.length === 0
+      if (isFormRequest && (await this.#deps.links.isClosed(link, { signal }))) return await send(endedReply(isBrowser))
+
+      const client = clientBehind(request.address, headers)
+      const visit = { link, names, search, isBrowser, client, nowMs: this.#deps.clock.nowMs() }
       return await send(await answerUpload(this.#deps.links, visit, request))
     }
 
@@ -153,7 +157,9 @@ export class LinkPages {
         signal,
       })
 
-      await send(space ? unstored(reply) : reply)
+      // Back and Forward show what a browser has stored without asking, even after the link has ended.
+      const isNavigation = accepts(request.headers.accept, 'text/html')
+      await send(space || isNavigation ? unstored(reply) : reply)
     })
   }
 }

@@ -328,11 +328,17 @@ input {
   width: 100%;
 }
 .whole:not([hidden]) { display: grid; gap: .5rem; width: 100%; }
-.sent {
+.sent:not([hidden]) { display: grid; gap: .625rem; width: 100%; }
+.sent :is([hidden],p:empty) { display: none; }
+.sent [role=status] { color: var(--ink); font-weight: 600; }
+.sent .quiet { background: var(--back); box-shadow: none; }
+.sent progress { accent-color: var(--accent); width: 100%; }
+.sent ul {
   font-size: .875rem;
+  max-height: 12rem;
+  overflow: auto;
   overflow-wrap: anywhere;
   text-align: start;
-  width: 100%;
 }
 .wrong { color: var(--accent)!important; font-weight: 600; }
 
@@ -358,6 +364,24 @@ footer {
   .one .buttons { flex-wrap: nowrap; width: auto; }
   .one .button { border-radius: 50%; padding: 0; width: 2.875rem; }
   .one .button span { display: none; }
+}
+
+/* A phone that is held sideways has no height to spare, so the header lies over the picture */
+@media(max-height:32rem) {
+  body:has(.show>img,.show>video) .one {
+    flex-wrap: nowrap;
+    align-items: start;
+    inset: 0 0 auto;
+    padding: .5rem max(.75rem,env(safe-area-inset-left));
+    pointer-events: none;
+    position: absolute;
+    z-index: 1;
+  }
+  body:has(.show>img,.show>video) .one :is(h1,.soft) { clip-path: inset(50%); position: absolute; }
+  body:has(.show>img,.show>video) .one a { pointer-events: auto; }
+  body:has(.show>img,.show>video) .one nav a { background: var(--card); border-radius: .75rem; padding: .625rem .875rem; }
+  .show:has(>img,>video) { min-height: 100dvh; padding: 0; }
+  .show>img,.show>video { border-radius: 0; max-height: 100dvh; }
 }
 `
 

@@ -1,15 +1,15 @@
 // Serves upload links: shows a form, and accepts files by PUT to `/link/SECRET/PATH` or in a multipart POST. It reveals
-// nothing about the directory, and refuses all other requests.
+// nothing about the directory, and refuses all other requests. The form's script sends pieces (upload-piece.ts).
 import { codeOf } from '../../../base/errors.ts'
-import { givenSize } from '../../../core/units.ts'
 import { describeError, NodeError } from '../../../peer/home/errors.ts'
 import type { Link } from '../../../peer/sharing/links/link-table.ts'
 import type { Links } from '../../../peer/sharing/links/links.ts'
-import type { SentFile } from '../../../peer/sharing/links/receiving.ts'
+import { LinkBusyError, type SentFile } from '../../../peer/sharing/links/receiving.ts'
 import { partsOf } from '../../http/kubo/multipart.ts'
 import type { Reply } from '../reply.ts'
-import { cardPage } from './layout.ts'
-import { noteOf, page, plain } from './replies.ts'
+import { common, plain } from './replies.ts'
+import { formPage, moduleReply, roomOf, roomText } from './upload-page.ts'
+import { receivePiece } from './upload-piece.ts'
 
 export interface UploadRequest {
   method: string
@@ -27,49 +27,81 @@ interface Visit {
   names: readonly string[]
   search: string
   isBrowser: boolean
+  /** The visitor's IP address. Without the form's script, nothing else tells senders apart. */
+  client: string
   nowMs: number
 }
 
 /** Headers, boundaries and fields of a form may add this much to each file. */
 const formOverheadBytes = 16 * 1024
 
-export async function answerUpload(
-  links: Pick<Links, 'receive'>,
-  visit: Visit,
-  request: UploadRequest,
-): Promise<Reply> {
-  const { link, isBrowser } = visit
+type UploadLinks = Pick<Links, 'receive' | 'find'>
+
+export async function answerUpload(links: UploadLinks, visit: Visit, request: UploadRequest): Promise<Reply> {
+  const { link, search, isBrowser, client } = visit
   const { method, body, signal } = request
-  if (!body) return instructions(visit)
+  if (!body) return await instructions(visit)
+
+  const query = new URLSearchParams(search)
+  if (method === 'PUT' && query.has('piece')) return await answerPiece(links, { link, query }, { body, signal })
+
+  // The link is read again, for the room that is left.
+  const form = (status: number, text: string) =>
+    formPage(status, { ...visit, link: links.find(link.secret) ?? link }, text)
 
   let receivedCount = 0
   try {
     const files = method === 'PUT' ? [putFile(visit, request)] : formFiles(visit, request)
     for await (const file of files) {
-      await links.receive(link, file, { signal })
+      await links.receive(link, { ...file, sender: `address ${client}` }, { signal })
       receivedCount++
     }
     if (receivedCount === 0) throw new NodeError('REQUEST_INVALID', 'the form has no file')
 
     const text = receivedText(receivedCount)
-    return isBrowser ? formPage(201, visit, `Thank you: ${text}.`) : plain(201, text)
+    return isBrowser ? form(201, `Thank you: ${text}.`) : plain(201, text)
   } catch (error) {
     signal.throwIfAborted()
 
     const { status, why } = refusalOf(error)
     const text = receivedCount > 0 ? `${receivedText(receivedCount)}, but not the rest: ${why}` : why
-    return isBrowser ? formPage(status, visit, `Not sent: ${text}.`) : plain(status, text)
+    return isBrowser ? form(status, `Not sent: ${text}.`) : plain(status, text)
+  }
+}
+
+/** Answers in JSON, and reports a failure as the API does. The page retries one that has no code. */
+async function answerPiece(
+  links: UploadLinks,
+  { link, query }: { link: Link; query: URLSearchParams },
+  request: { body: () => AsyncIterable<Uint8Array>; signal: AbortSignal },
+): Promise<Reply> {
+  const json = (status: number, answer: object): Reply => {
+    const body = JSON.stringify({ ...answer, room: roomOf(links.find(link.secret) ?? link) })
+    return { status, headers: { ...common, 'content-type': 'application/json' }, body }
+  }
+
+  try {
+    if (!query.has('directory')) return json(200, { offset: await receivePiece(links, { link, query }, request) })
+
+    await links.receive(link, { name: query.get('file') ?? '' }, request)
+    return json(200, { offset: 0 })
+  } catch (error) {
+    request.signal.throwIfAborted()
+
+    const { status, why, code } = refusalOf(error)
+    return json(status, { error: { code, message: why } })
   }
 }
 
 /** The reply to a request that sends no files. */
-function instructions(visit: Visit): Reply {
+async function instructions(visit: Visit): Promise<Reply> {
   const { link, names, search, isBrowser } = visit
   const asksForContent = names.length > 0 || /(^|&)(raw|download|size)\b/.test(search)
-  if (asksForContent) return plain(403, 'this link only receives files, and shows nothing')
+  if (asksForContent)
+    return (await moduleReply(names)) ?? plain(403, 'this link only receives files, and shows nothing')
 
   if (isBrowser) return formPage(200, visit)
-  return plain(200, `this link receives files: curl -T FILE URL/ ${roomText(link)}`)
+  return plain(200, `this link receives files: curl -T FILE URL/\n${roomText(link)}`)
 }
 
 function receivedText(count: number): string {
@@ -132,26 +164,18 @@ class FormAllowance {
   }
 }
 
-/** Only the listed errors keep their message, because others could reveal the names of the folder or its files. */
-function refusalOf(error: unknown): { status: number; why: string } {
+/**
+ * Only the listed errors keep their message, because others could reveal the names of the folder or its files. A
+ * refusal has no `code` if it may pass by itself.
+ */
+function refusalOf(error: unknown): { status: number; why: string; code?: string } {
   const { http, message } = describeError(error)
   const code = codeOf(error) ?? ''
 
-  if (['LINK_FULL', 'LINK_ENDED', 'NAME_INVALID', 'REQUEST_INVALID', 'UPLOADS_FULL'].includes(code))
-    return { status: http, why: message }
+  if (error instanceof LinkBusyError) return { status: http, why: message }
+  if (['LINK_FULL', 'LINK_ENDED', 'MISMATCH', 'NAME_INVALID', 'REQUEST_INVALID', 'UPLOADS_FULL'].includes(code))
+    return { status: http, why: message, code }
   if (code === 'DISK_FULL' || code === 'STORE_FULL')
-    return { status: 507, why: 'the machine that receives the files is full' }
+    return { status: 507, why: 'the machine that receives the files is full', code: 'UPLOADS_FULL' }
   return { status: 503, why: 'the machine that receives the files cannot take them now; try again later' }
-}
-
-const roomText = ({ inbox }: Link): string => `(up to ${givenSize(inbox!.maxBytes)} in all)`
-
-function formPage(status: number, { link, nowMs }: Visit, result?: string): Reply {
-  const title = link.name ? `Send files to ${link.name}` : 'Send files'
-  const text =
-    result ??
-    `Choose files or a folder, or drop them here ${roomText(link)}. Others who have this link cannot see them.`
-  const more =
-    '<form data-upload method="post" action="./" enctype="multipart/form-data"><input type="file" name="file" aria-label="Files" multiple required><button>Send</button></form><label class="whole" hidden>Or choose a whole folder<input type="file" webkitdirectory></label><ul class="sent" aria-live="polite"></ul>'
-  return page(status, cardPage({ sign: 'upload', title, text, more, note: noteOf(link, nowMs) }))
 }

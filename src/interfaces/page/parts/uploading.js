@@ -5,8 +5,19 @@ import { nowMs } from '../clock.js'
 import { groupBy } from '../group-by.js'
 import { ask } from '../peer.js'
 import { originalsWarning } from '../upload/originals.js'
+import {
+  canRetry,
+  entriesText,
+  failureText,
+  filesWere,
+  interruptedText,
+  pickerText,
+  progressOf,
+  progressText,
+  resultText,
+} from '../upload/summary.js'
 import { dismissUploads, useUploads } from '../uploads.js'
-import { counted, sentence, sizeText, spanText } from '../words.js'
+import { counted } from '../words.js'
 import { Act } from './act.js'
 import { Dialog } from './dialog.js'
 import { Icon } from './icon.js'
@@ -19,10 +30,9 @@ export function Uploading() {
   const startMs = useMemo(nowMs, [queue])
   if (!queue) return undefined
 
-  const { files, placed, failed, bytes, arrivedBytes, isOver, isConnected } = queue
+  const { files, directories, failed, isOver, isConnected } = queue
   const elapsedMs = nowMs() - startMs
-  const title = isOver ? resultText(placed) : `Adding ${counted(files, 'file')}`
-  const progress = bytes > 0 ? arrivedBytes / bytes : placed.length / files
+  const title = isOver ? resultText(queue, 'added') : `Adding ${entriesText(files, directories)}`
   const warning = queue.hasMedia && originalsWarning(navigator)
 
   return html`
@@ -34,36 +44,20 @@ export function Uploading() {
           <${Icon} name="close" size=${16} />
         </button>
       </p>
-      ${!isOver && html`<progress value=${progress} max="1" aria-label="Uploaded"></progress>`}
-      ${!isOver && !isConnected && html`<p class="interrupted" role="status">The connection is interrupted. The upload continues when it is back; keep this page open.</p>`}
+      ${!isOver && html`<progress value=${progressOf(queue)} max="1" aria-label="Uploaded"></progress>`}
+      ${!isOver && !isConnected && html`<p class="interrupted" role="status">${interruptedText}</p>`}
       ${warning && html`<p class="interrupted" role="note">${warning}</p>`}
+      ${queue.hasPickedDirectory && html`<p class="interrupted" role="note">${pickerText}</p>`}
       ${isOver && html`<${Outcomes} queue=${queue} />`}
       ${failed.length > 0 && html`<${Failures} failed=${failed} onRetry=${() => queue.retry()} />`}
     </section>
   `
 }
 
-function resultText(placed) {
-  const added = placed.filter(({ outcome }) => outcome !== 'skipped').length
-  return added === 0 ? 'Nothing was added' : `${counted(added, 'file')} added`
-}
-
-function progressText({ bytes, arrivedBytes, sentBytes, isConnected }, elapsedMs) {
-  if (arrivedBytes === 0) return 'Checking …'
-
-  const amount = `${sizeText(arrivedBytes)} of ${sizeText(bytes)}`
-  const canEstimate = isConnected && elapsedMs > 3_000 && sentBytes > 0
-  if (!canEstimate) return amount
-
-  const leftMs = ((bytes - arrivedBytes) / sentBytes) * elapsedMs
-  return `${amount}, ${spanText(leftMs)} left`
-}
-
 function Outcomes({ queue }) {
   const byOutcome = groupBy(queue.placed, ({ outcome }) => outcome)
   const { skipped = [], renamed = [], replaced = [] } = Object.fromEntries(byOutcome)
   const line = ({ file, storedAs }) => (file === storedAs ? [file] : [file, `as ${storedAs.split('/').at(-1)}`])
-  const filesWere = (files) => `${counted(files.length, 'file')} ${files.length === 1 ? 'was' : 'were'}`
 
   return html`
     <${Listed} title=${`${filesWere(skipped)} already there`} lines=${skipped.map(line)} />
@@ -105,18 +99,15 @@ function Replace({ queue }) {
 }
 
 function Failures({ failed, onRetry }) {
-  const { upload, why } = failed.at(-1)
-  // For invalid names, omit the retry button, which cannot help, and the path, which the message already quotes.
-  const areNamesInvalid = failed.every(({ code }) => code === 'NAME_INVALID')
-  const subject = failed.length === 1 && !areNamesInvalid ? upload.path : counted(failed.length, 'file')
+  const { why } = failed.at(-1)
   const line = (failure) => [failure.upload.path, failure.why === why ? '' : failure.why]
   // One line more than is shown makes `Listed` add "and more".
   const lines = failed.slice(0, listedMost + 1).map(line)
 
   return html`
-    <p class="wrong" role="alert">${subject} could not be added. ${sentence(why)}</p>
+    <p class="wrong" role="alert">${failureText(failed, 'added')}</p>
     ${failed.length > 1 && html`<${Listed} title="Which files" lines=${lines} />`}
-    ${!areNamesInvalid && html`<button onClick=${onRetry}>Try again</button>`}
+    ${canRetry(failed) && html`<button onClick=${onRetry}>Try again</button>`}
   `
 }
 

@@ -24,7 +24,15 @@ export const uploadLimits = {
 }
 
 const temporaryCodes = ['STOPPING', 'NO_PEER', 'TIMED_OUT', 'CLIENT_GONE', 'CLOSED']
-const singleFileCodes = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADABLE', 'MISMATCH', 'UPLOAD_UNKNOWN']
+const singleFileCodes = [
+  'NAME_INVALID',
+  'TARGET_EXISTS',
+  'REQUEST_INVALID',
+  'UNREADABLE',
+  'MISMATCH',
+  'UPLOAD_UNKNOWN',
+  'LINK_FULL',
+]
 
 /**
  * Decides how to handle a failure: `retry` after a pause, `skip` this file, or `stop` all uploads to the folder.

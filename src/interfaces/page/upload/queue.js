@@ -3,16 +3,17 @@
 // fails at any step moves to `failed`, and is kept for another try.
 import { after } from '../clock.js'
 import { groupBy } from '../group-by.js'
-import { ask } from '../peer.js'
 import { reactionTo, uploadLimits } from './policy.js'
-import { finish, transfer } from './requests.js'
+import { transfer } from './requests.js'
 
 /** @typedef {import('./requests.js').Upload} Upload */
 /** @typedef {import('./requests.js').PlacedFile & { upload: Upload }} Placed */
 /** @typedef {import('./policy.js').Failure} Failure */
 
 export class UploadQueue {
+  /** How many uploads there are, of which `directories` are empty directories. */
   files = 0
+  directories = 0
   bytes = 0
   /** How many bytes of these files the peer has. Unlike `sentBytes`, it includes content that the peer already had. */
   arrivedBytes = 0
@@ -20,6 +21,8 @@ export class UploadQueue {
   isConnected = true
   /** A photo or video is among the files. */
   hasMedia = false
+  /** A directory was chosen in the browser's picker, which leaves out empty directories. */
+  hasPickedDirectory = false
   /** @type {Placed[]} */
   placed = []
   /** @type {{ upload: Upload, why: string, code?: string | undefined }[]} */
@@ -35,6 +38,7 @@ export class UploadQueue {
   /** @type {(() => void) | undefined} */
   #cancelGathering
   #stop = new AbortController()
+  #destination
   #onChange
   #context = {
     signal: this.#stop.signal,
@@ -44,8 +48,12 @@ export class UploadQueue {
     },
   }
 
-  /** @param {() => void} onChange */
-  constructor(onChange) {
+  /**
+   * @param {import('./requests.js').Destination} destination
+   * @param {() => void} onChange
+   */
+  constructor(destination, onChange) {
+    this.#destination = destination
     this.#onChange = onChange
   }
 
@@ -56,6 +64,8 @@ export class UploadQueue {
   /** @param {Upload[]} uploads */
   add(uploads) {
     this.files += uploads.length
+    this.directories += uploads.filter(({ isDirectory }) => isDirectory).length
+    this.hasPickedDirectory ||= uploads.some(({ isPicked }) => isPicked)
     this.hasMedia ||= uploads.some(({ isMedia }) => isMedia)
     this.bytes += uploads.reduce((sum, { file }) => sum + file.size, 0)
     this.#waiting = [...uploads.toReversed(), ...this.#waiting]
@@ -93,11 +103,14 @@ export class UploadQueue {
       for (let at = 0; at < renamedFiles.length; at += uploadLimits.finishedTogether) {
         const batch = renamedFiles.slice(at, at + uploadLimits.finishedTogether)
         const uploads = batch.map(({ upload }) => upload)
-        const { results } = await finish(name, uploads, { ...this.#context, replace: true })
+        const { results } = await this.#addBatch(name, uploads, { replace: true })
 
         // Where the original name now has the content, the renamed copy is no longer needed.
         const replaced = batch.filter(({ file }, index) => results[index]?.placed?.storedAs === file)
-        await ask('folder/delete-many', { name, files: replaced.map(({ storedAs }) => storedAs) })
+        await this.#destination.remove?.(
+          name,
+          replaced.map(({ storedAs }) => storedAs),
+        )
         for (const placed of replaced) {
           placed.outcome = 'replaced'
           placed.storedAs = placed.file
@@ -122,7 +135,7 @@ export class UploadQueue {
   }
 
   #startWaitingUploads() {
-    while (this.#sendingCount < uploadLimits.parallelFiles && this.#waiting.length > 0) {
+    while (this.#sendingCount < this.#destination.parallelFiles && this.#waiting.length > 0) {
       const upload = /** @type {Upload} */ (this.#waiting.pop())
       void this.#send(upload)
     }
@@ -161,13 +174,35 @@ export class UploadQueue {
       this.#onChange()
     }
 
-    await transfer(upload, { ...this.#context, onProgress }).then(
-      () => this.#arrived.push(upload),
+    await transfer(this.#destination, upload, { ...this.#context, onProgress }).then(
+      () => this.#noteArrival(upload),
       (failure) => this.#fail(upload, failure),
     )
 
     this.#sendingCount--
     this.#advance()
+  }
+
+  /** @param {Upload} upload */
+  #noteArrival(upload) {
+    const { path, file, isDirectory, wasSent } = upload
+    if (this.#destination.finish && !isDirectory) {
+      this.#arrived.push(upload)
+      return
+    }
+
+    const wasThere = !wasSent && file.size > 0
+    this.placed.push({ upload, file: path, storedAs: path, outcome: wasThere ? 'skipped' : 'added' })
+  }
+
+  /**
+   * Only a destination that has `finish` gets batches.
+   * @param {string} folder
+   * @param {Upload[]} uploads
+   */
+  #addBatch(folder, uploads, { replace = false } = {}) {
+    const finish = /** @type {import('./requests.js').Finish} */ (this.#destination.finish)
+    return finish(folder, uploads, { ...this.#context, replace })
   }
 
   /** @param {string} folder */
@@ -180,7 +215,7 @@ export class UploadQueue {
     const uploads = this.#arrived.filter((upload) => upload.folder === folder)
     this.#arrived = this.#arrived.filter((upload) => upload.folder !== folder)
     try {
-      const { results, wasRepeated } = await finish(folder, uploads, this.#context)
+      const { results, wasRepeated } = await this.#addBatch(folder, uploads)
       for (const [index, upload] of uploads.entries()) this.#settle(upload, results[index] ?? {}, wasRepeated)
     } catch (failure) {
       for (const upload of uploads) this.#fail(upload, /** @type {Failure} */ (failure))

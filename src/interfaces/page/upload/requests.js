@@ -1,6 +1,5 @@
 // The requests of an upload: each is aborted when it stalls, and repeated while the connection or the peer is down.
 import { after } from '../clock.js'
-import { pass } from '../peer.js'
 import { fileCid } from './file-cid.js'
 import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
 
@@ -13,6 +12,8 @@ import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
  * @property {string} path
  * @property {File} file
  * @property {boolean} [isMedia]
+ * @property {boolean} [isDirectory] An empty directory, whose `file` is a placeholder.
+ * @property {boolean} [isPicked] It is in a directory that was chosen in the browser's picker.
  * @property {boolean} anyName Skip the file if its directory has the same content under any name.
  * @property {number} offset How many bytes of the file the peer has, including those in transit.
  * @property {number} restarts How often the upload was started over, because the peer lacked or rejected its content.
@@ -21,26 +22,34 @@ import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
  */
 /** @typedef {{ signal: AbortSignal, onConnection: (isUp: boolean) => void }} Context */
 /** @typedef {Context & { onProgress: (offset: number, isSent: boolean) => void }} TransferContext */
+/** @typedef {{ signal: AbortSignal, attempts: Attempts, onSent?: (bytes: number) => void }} SendOptions */
+/** @typedef {{ offset: number, results: Result[], room: number }} Answer Each kind of request gets some of these. */
 /**
- * A file as the peer's API names it.
- * @typedef {object} FileDescription
- * @property {string} name The name of the folder.
- * @property {string} file The path in the folder.
- * @property {string} cid
- * @property {number} size
+ * Where uploads go: a folder (to-folder.js) or a link (to-link.js). Its functions throw a Failure.
+ * @typedef {object} Destination
+ * @property {number} parallelFiles
+ * @property {(upload: Upload, options: SendOptions) => Promise<Answer>} check Asks how much of the file has arrived.
+ * @property {(upload: Upload, piece: { offset: number, body: Blob }, options: SendOptions) => Promise<Answer>} write
+ * @property {(upload: Upload, options: SendOptions) => Promise<unknown>} makeDirectory
+ * @property {Finish} [finish] Adds files that have been sent, in one change. Without it, its last byte adds a file.
+ * @property {(folder: string, paths: string[]) => Promise<unknown>} [remove]
+ */
+/**
+ * @callback Finish
+ * @param {string} folder
+ * @param {Upload[]} uploads
+ * @param {Context & { replace?: boolean }} context
+ * @returns {Promise<{ results: Result[], wasRepeated: boolean }>}
  */
 /**
  * The counters that all attempts at one task share. `withRetries` creates them.
  * @typedef {object} Attempts
- * @property {number} stalls The requests that `post` has aborted as stalled. Each makes the next timeout longer.
+ * @property {number} stalls The requests that `send` has aborted as stalled. Each makes the next timeout longer.
  * @property {number} failures The failed attempts since the last progress. Each makes the next pause longer.
  */
 
 /** The status of a request that got no HTTP response. A failure with this status and without a `code` is retried. */
 const noResponse = 0
-
-/** `finish` starts with the timeout that other requests get after this many stalls. */
-const finishStallsMin = 2
 
 /** @returns {never} */
 function throwUnreadable() {
@@ -54,34 +63,39 @@ let requestBytes = uploadLimits.requestBytes
 /**
  * Sends the part of a file that the peer does not have yet. `onProgress` gets the offset reached, with `isSent` true
  * while bytes are being sent and false when the peer reports its offset. Throws a Failure.
+ * @param {Destination} destination
  * @param {Upload} upload
  * @param {TransferContext} context
  */
-export async function transfer(upload, context) {
-  const { folder, path, file } = upload
-  const cid = upload.cid ?? (await fileCid(file, { signal: context.signal }).catch(throwUnreadable))
-  upload.cid = cid
+export async function transfer(destination, upload, context) {
+  const { signal, onConnection } = context
+  if (upload.isDirectory) {
+    await withRetries(context, (attempts) => destination.makeDirectory(upload, { signal, attempts }))
+    return onConnection(true)
+  }
 
-  const sender = new FileSender(upload, { name: folder, file: path, cid, size: file.size }, context)
+  upload.cid ??= await fileCid(upload.file, { signal }).catch(throwUnreadable)
+
+  const sender = new FileSender(destination, upload, context)
   await withRetries(context, (attempts) => sender.sendRest(attempts))
 }
 
 /** Sends one file, and remembers across retries how far it has come. */
 class FileSender {
+  #destination
   #upload
-  #description
   #context
   #furthestOffset = 0
   #writesWithoutProgress = 0
 
   /**
+   * @param {Destination} destination
    * @param {Upload} upload
-   * @param {FileDescription} description
    * @param {TransferContext} context
    */
-  constructor(upload, description, context) {
+  constructor(destination, upload, context) {
+    this.#destination = destination
     this.#upload = upload
-    this.#description = description
     this.#context = context
   }
 
@@ -91,7 +105,7 @@ class FileSender {
    */
   async sendRest(attempts) {
     const { signal, onProgress, onConnection } = this.#context
-    let { offset } = await post('check', JSON.stringify(this.#description), { signal, attempts })
+    let { offset } = await this.#destination.check(this.#upload, { signal, attempts })
     onConnection(true)
 
     while (true) {
@@ -129,12 +143,11 @@ class FileSender {
   async #write(offset, attempts) {
     const { signal, onProgress } = this.#context
     const { file } = this.#upload
-    const query = new URLSearchParams({ ...this.#description, size: String(file.size), offset: String(offset) })
     const body = file.slice(offset, offset + requestBytes)
     const onSent = (/** @type {number} */ bytes) => onProgress(offset + bytes, true)
 
     this.#upload.wasSent = true
-    const writing = post(`write?${query}`, body, { signal, attempts, onSent })
+    const writing = this.#destination.write(this.#upload, { offset, body }, { signal, attempts, onSent })
     const answer = await writing.catch((failure) => explain(failure, body))
 
     // The offsets differ if another request is writing the same content. The retry asks for the current offset.
@@ -154,33 +167,11 @@ async function explain(failure, body) {
   // A browser reports an unreadable file as a network error. Read one byte to tell the two apart.
   if (failure.status === noResponse) await body.slice(0, 1).arrayBuffer().catch(throwUnreadable)
 
-  const maySendLess = failure.status === 413 && body.size > uploadLimits.requestBytesMin
+  const maySendLess = failure.status === 413 && failure.code !== 'LINK_FULL' && body.size > uploadLimits.requestBytesMin
   if (!maySendLess) throw failure
 
   requestBytes = uploadLimits.requestBytesMin
   throw { ...failure, status: noResponse, code: undefined }
-}
-
-/**
- * Adds files that have been sent to their folder, in one change. Throws a Failure.
- * @param {string} name
- * @param {Upload[]} uploads
- * @param {Context & { replace?: boolean }} context
- * @returns {Promise<{ results: Result[], wasRepeated: boolean }>}
- */
-export function finish(name, uploads, context) {
-  const { signal, replace } = context
-  const files = uploads.map(({ path, cid, file, anyName }) => {
-    return { file: path, cid, size: file.size, modifiedMs: Math.round(file.lastModified), anyName }
-  })
-
-  return withRetries(context, async (attempts) => {
-    // Start with a longer timeout, because the peer writes the whole batch to disk before it responds.
-    attempts.stalls = Math.max(attempts.stalls, finishStallsMin)
-    const { results } = await post('finish', JSON.stringify({ name, files, replace }), { signal, attempts })
-    context.onConnection(true)
-    return { results, wasRepeated: attempts.failures > 0 }
-  })
 }
 
 /**
@@ -189,7 +180,7 @@ export function finish(name, uploads, context) {
  * @param {Context} context
  * @param {(attempts: Attempts) => Promise<T>} work
  */
-async function withRetries({ signal, onConnection }, work) {
+export async function withRetries({ signal, onConnection }, work) {
   const attempts = { stalls: 0, failures: 0 }
 
   while (true) {
@@ -208,12 +199,11 @@ async function withRetries({ signal, onConnection }, work) {
 
 /**
  * Sends one request, and aborts it if it stalls. Uses XMLHttpRequest, because `fetch` reports no upload progress.
- * @param {string} operation
- * @param {string | Blob} body
- * @param {{ signal: AbortSignal, attempts: Attempts, onSent?: (bytes: number) => void }} options
- * @returns {Promise<{ offset: number, results: Result[] }>}
+ * @param {{ method: string, url: string, headers: Record<string, string>, body: string | Blob | null }} message
+ * @param {SendOptions} options
+ * @returns {Promise<Answer>}
  */
-function post(operation, body, { signal, attempts, onSent }) {
+export function send({ method, url, headers, body }, { signal, attempts, onSent }) {
   signal.throwIfAborted()
 
   const request = new XMLHttpRequest()
@@ -232,7 +222,10 @@ function post(operation, body, { signal, attempts, onSent }) {
     onSent?.(loaded)
   }
 
-  openRequest(request, operation, body)
+  request.open(method, url)
+  request.responseType = 'json'
+  for (const [name, value] of Object.entries({ ...headers, accept: 'application/json' }))
+    request.setRequestHeader(name, value)
   signal.addEventListener('abort', abort)
 
   return new Promise((resolve, reject) => {
@@ -244,25 +237,10 @@ function post(operation, body, { signal, attempts, onSent }) {
       if (status === 200 && response) return resolve(response)
       if (status === noResponse || status === 200)
         return reject({ status: noResponse, message: 'potluck cannot be reached' })
-      reject({ message: `the server answered with status ${status}`, ...response?.error, status })
+      reject({ message: `the server answered with status ${status}`, ...response?.error, status, room: response?.room })
     }
 
     restartTimer()
     request.send(body)
   })
-}
-
-/**
- * @param {XMLHttpRequest} request
- * @param {string} operation
- * @param {string | Blob} body
- */
-function openRequest(request, operation, body) {
-  request.open('POST', `/api/v1/folder/upload/${operation}`)
-  request.responseType = 'json'
-
-  const contentType = typeof body === 'string' ? 'application/json' : 'application/octet-stream'
-  request.setRequestHeader('content-type', contentType)
-  request.setRequestHeader('accept', 'application/json')
-  request.setRequestHeader('x-potluck-page', pass())
 }

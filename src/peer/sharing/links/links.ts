@@ -35,6 +35,7 @@ import type { LinksDeps } from './links-deps.ts'
 import { PasswordGate } from './password-gate.ts'
 import type { Base } from './reachability.ts'
 import { inboxLimits, Receiving, type SentFile } from './receiving.ts'
+import { SentBefore } from './sent-before.ts'
 import type { SourceLookup } from './source.ts'
 import { webBase } from './web.ts'
 
@@ -43,6 +44,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   readonly passwords: PasswordGate
   readonly #deps: LinksDeps
   readonly #table: LinkTable
+  readonly #sentBefore: SentBefore
   readonly #receiving: Receiving
   readonly #targets: LinkTargets
   readonly #content: LinkContent
@@ -55,7 +57,12 @@ export class Links extends WakeableWorker implements PeerLinks {
     this.#deps = deps
     this.passwords = new PasswordGate(deps)
     this.#table = new LinkTable(deps.store.table('links'))
-    this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#table.put(link) })
+    this.#sentBefore = new SentBefore(deps.store.table('link-uploads'))
+    this.#receiving = new Receiving(deps, {
+      sentBefore: this.#sentBefore,
+      find: (secret) => this.find(secret),
+      put: (link) => this.#table.put(link),
+    })
 
     const stored = { table: this.#table, find: (secret: string) => this.find(secret) }
     this.#targets = new LinkTargets(deps, stored)
@@ -249,6 +256,14 @@ export class Links extends WakeableWorker implements PeerLinks {
     )
   }
 
+  /** True only if an upload link is known to have lost its folder or directory. */
+  isClosed({ secret }: Link, options: Abortable): Promise<boolean> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const onFailure = loggedUnlessAborted(this.#deps.log, 'find the directory of an upload link', signal)
+      return (await this.#receiving.isClosed(secret, signal).catch(onFailure)) === true
+    })
+  }
+
   /** The link's current CID, or the last known one if resolving fails. Throws if the target no longer exists. */
   shownBy(link: Link, options: Abortable): Promise<CID> {
     return this.#targets.shownBy(link, options)
@@ -311,7 +326,10 @@ export class Links extends WakeableWorker implements PeerLinks {
   async #end(link: Pick<Link, 'secret'>, reason: Reason = { kind: 'withdrawn' }): Promise<void> {
     this.#secretsBeingRemoved.add(link.secret)
     try {
-      await this.#deps.store.pins.release([rootNameOf(link)], reason, this.#table.removal(link))
+      const removals = [this.#table.removal(link), this.#sentBefore.removal(link.secret)]
+      await this.#deps.store.pins.release([rootNameOf(link)], reason, () => {
+        for (const remove of removals) remove()
+      })
     } finally {
       this.#secretsBeingRemoved.delete(link.secret)
     }

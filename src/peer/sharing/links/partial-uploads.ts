@@ -54,6 +54,25 @@ export function partialsWithin(partials: readonly PartialFile[], roomBytes: numb
   return kept
 }
 
+/** Releases the partials that no longer fit, after a file that was not resumable has used some of the link's room. */
+export async function releaseSurplus({ store, change }: Pick<ResumableDeps, 'store' | 'change'>): Promise<void> {
+  let kept: PartialFile[] = []
+  const before = await change(({ partials = [], maxBytes, bytes }) => {
+    kept = partialsWithin(partials, maxBytes - bytes)
+    return kept
+  })
+
+  for (const old of before ?? []) if (!kept.includes(old)) await protect(store, old)?.end('finished', 0)
+}
+
+/** Begins or renews the partial's grace period. */
+function protect(
+  store: ResumableDeps['store'],
+  { id, cid }: PartialFile,
+): ReturnType<NonNullable<BlockStore['beginFetch']>> {
+  return store.beginFetch?.(`upload ${id}`, cid)
+}
+
 /** One attempt at a file of a declared size. */
 export class ResumableUpload {
   readonly #deps: ResumableDeps
@@ -139,7 +158,7 @@ export class ResumableUpload {
 
     // This tells the store how much it can free.
     const arrivedBytes = (this.#leaves.length - earlierLeaves) * chunkBytes
-    if (this.#latest) await this.#protect(this.#latest)?.end('interrupted', arrivedBytes)
+    if (this.#latest) await protect(this.#deps.store, this.#latest)?.end('interrupted', arrivedBytes)
   }
 
   async #save(): Promise<void> {
@@ -159,7 +178,7 @@ export class ResumableUpload {
   async #replace(partial: PartialFile | undefined): Promise<void> {
     const added = partial ? [partial] : []
     const known = [this.#earlier, this.#latest].filter((each) => each !== undefined)
-    if (partial) this.#protect(partial)
+    if (partial) protect(this.#deps.store, partial)
 
     let kept: PartialFile[] = []
     const before = await this.#deps.change(({ partials = [], maxBytes, bytes }) => {
@@ -170,11 +189,7 @@ export class ResumableUpload {
 
     const isKept = ({ id, cid }: PartialFile): boolean => kept.some((each) => each.id === id && each.cid.equals(cid))
     this.#latest = added.find(isKept)
-    for (const old of [...(before ?? known), ...added]) if (!isKept(old)) await this.#protect(old)?.end('finished', 0)
-  }
-
-  /** Begins or renews the partial's grace period. */
-  #protect({ id, cid }: PartialFile): ReturnType<NonNullable<BlockStore['beginFetch']>> {
-    return this.#deps.store.beginFetch?.(`upload ${id}`, cid)
+    for (const old of [...(before ?? known), ...added])
+      if (!isKept(old)) await protect(this.#deps.store, old)?.end('finished', 0)
   }
 }

@@ -1,8 +1,9 @@
 // Receives files through an upload link: enforces its limits and adds each file to the folder. No existing file is
 // replaced, and the response does not depend on the directory's contents, so a sender learns nothing about them.
+// The only exception is a file that this same sender has sent: while the directory still has it, it counts once.
 // A link's *inbox* is its destination directory, its size limit and the totals that it has received.
 
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -15,6 +16,7 @@ import { addStream } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { isName } from '../../../content/records/names.ts'
+import { CoreError } from '../../../core/block.ts'
 import { requireConclusive } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
 import { givenSize } from '../../../core/units.ts'
@@ -31,7 +33,8 @@ import { NodeError } from '../../home/errors.ts'
 import type { Admitted, SharingGate } from '../gate/gate.ts'
 import { followInbox } from './link-item.ts'
 import type { Inbox, Link, PartialFile } from './link-table.ts'
-import { ResumableUpload, type Resumption } from './partial-uploads.ts'
+import { ResumableUpload, type Resumption, releaseSurplus } from './partial-uploads.ts'
+import type { Delivery, SentBefore } from './sent-before.ts'
 import { parseUploadPath, uploadTimeOf } from './upload-path.ts'
 import { placeUpload } from './upload-place.ts'
 
@@ -59,7 +62,15 @@ export interface ReceivingDeps {
   log: Log
 }
 
+/** The link takes the file as soon as other uploads have ended. */
+export class LinkBusyError extends NodeError {
+  constructor() {
+    super('UPLOADS_FULL', 'too many files are being sent to this link; try again later')
+  }
+}
+
 interface LinkRows {
+  sentBefore: SentBefore
   /** Undefined once the link has ended. */
   find(secret: string): Link | undefined
   put(link: Link): Promise<void>
@@ -73,6 +84,10 @@ export interface SentFile {
   /** The size that the sender has declared. */
   sizeBytes?: number | undefined
   mtimeMs?: number | undefined
+  /** Tells this sender from the others. By default it is the ID of `resumption`. */
+  sender?: string | undefined
+  /** The CID that the sender has declared. With it, the content of a file that was sent before is not read. */
+  cid?: string | undefined
   /** Needs `sizeBytes`, and `content` must throw if it ends before that. */
   resumption?: Resumption | undefined
 }
@@ -90,6 +105,7 @@ interface Upload {
   isDirectory: boolean
   /** The bytes that count against the limit: the declared size, or more once more have arrived. */
   bytes: number
+  hasContentArrived?: boolean
 }
 
 export class Receiving {
@@ -201,7 +217,18 @@ export class Receiving {
     }
   }
 
-  /** Returns the file's size once it is durable. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */
+  /** True if the link's folder is gone, or another item has replaced its directory. */
+  async isClosed(secret: string, signal: AbortSignal): Promise<boolean> {
+    const inbox = this.#links.find(secret)?.inbox
+    const folder = inbox && (await this.#folderNamed(inbox.folder, signal))
+    if (!inbox || !folder?.ids.includes(inbox.folderId)) return true
+
+    return !(await this.follow(secret, signal))
+  }
+
+  /**
+   * Returns the file's size once it is durable. Throws LINK_FULL, LINK_ENDED, NAME_INVALID, MISMATCH and UPLOADS_FULL.
+   */
   async receive(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
     const { resumption } = file
     if (!resumption) return await this.#receiveCounted(secret, file, signal)
@@ -218,19 +245,22 @@ export class Receiving {
   }
 
   async #receiveCounted(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
-    const names = parseUploadPath(file.name)
+    const names = parseUploadPath(file.name, { isDirectory: !file.content })
+
+    // This comes before the limits, because the file needs no room.
+    const declared = file.cid === undefined ? undefined : deliveryOf(secret, file, names, file.cid)
+    if (declared && (await this.#isDelivered(declared, signal))) return file.sizeBytes ?? 0
 
     const uploads = this.#underWay.get(secret) ?? new Set()
-    if (uploads.size >= inboxLimits.atATimeMax)
-      throw new NodeError('UPLOADS_FULL', 'too many files are being sent to this link; try again later')
+    if (uploads.size >= inboxLimits.atATimeMax) throw new LinkBusyError()
 
-    const progress = { names, isDirectory: !file.content, bytes: file.sizeBytes ?? 0 }
+    const progress: Upload = { names, isDirectory: !file.content, bytes: file.sizeBytes ?? 0 }
     this.#underWay.set(secret, uploads.add(progress))
 
     try {
       return await this.#receive(secret, file, progress, signal)
     } catch (error) {
-      if (progress.bytes > 0) this.#deps.collectSoon()
+      if (progress.hasContentArrived) this.#deps.collectSoon()
       throw error
     } finally {
       uploads.delete(progress)
@@ -268,13 +298,35 @@ export class Receiving {
     const { cid, dagBytes, sizeBytes } = await adding
     await writer.flush({ signal })
 
+    if (file.cid !== undefined && file.cid !== cid.toString()) {
+      await resumable?.discard()
+      throw new CoreError('MISMATCH', 'the content does not match its CID; the file may have changed during the upload')
+    }
+
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
-    await this.#addToTotals(secret, progress, sizeBytes)
+    const delivery = deliveryOf(secret, file, progress.names, cid.toString())
+    const isRepeated = delivery !== undefined && (await this.#isDelivered(delivery, signal))
+    if (!isRepeated) await this.#addToTotals(secret, progress, sizeBytes, delivery)
+
     const mtimeMs = uploadTimeOf(file.mtimeMs, clock.nowMs())
     await flushMounts(folder, signal)
     await this.#addToFolder(secret, inbox, progress, { cid, sizeBytes, dagBytes, mtimeMs }, signal)
-    await resumable?.discard().catch(logged(log, 'release a partial upload'))
+
+    const releasing = resumable?.discard() ?? releaseSurplus({ store, change })
+    await releasing.catch(logged(log, 'release a partial upload'))
     return sizeBytes
+  }
+
+  /** True if this sender has sent the file before, and the link's directory still has it. */
+  async #isDelivered(delivery: Delivery, signal: AbortSignal): Promise<boolean> {
+    const { secret, names, cid } = delivery
+    const inbox = this.#links.find(secret)?.inbox
+    if (!inbox || !this.#links.sentBefore.has(delivery)) return false
+
+    const folder = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
+    const top = await this.#requireDirectory(secret, signal)
+    const place = await placeUpload(folder, new Targets(folder, this.#listings), { top, names, cid: CID.parse(cid) })
+    return place.exists
   }
 
   /** Returns the partials that the link had; undefined if it has ended. */
@@ -326,7 +378,7 @@ export class Receiving {
   }
 
   /** Moves an upload from those in progress to the link's stored totals. */
-  #addToTotals(secret: string, progress: Upload, sizeBytes: number): Promise<void> {
+  #addToTotals(secret: string, progress: Upload, sizeBytes: number, delivery?: Delivery): Promise<void> {
     return this.#rowTurns.run(async () => {
       const inbox = this.#requireWithinLimits(secret)
       const uncounted = this.#uncounted(secret, progress)
@@ -336,7 +388,8 @@ export class Receiving {
         directories: (inbox.directories ?? 0) + uncounted.length,
       }
 
-      await this.#links.put({ ...this.#links.find(secret)!, inbox: { ...inbox, ...totals } })
+      const link = { ...this.#links.find(secret)!, inbox: { ...inbox, ...totals } }
+      await Promise.all([delivery && this.#links.sentBefore.add(delivery), this.#links.put(link)])
       for (const key of uncounted) this.#counted.set(key, true)
       this.#underWay.get(secret)!.delete(progress)
     })
@@ -374,6 +427,7 @@ export class Receiving {
     let checkedBytes = 0
 
     for await (const piece of content) {
+      progress.hasContentArrived = true
       bytes += piece.byteLength
       if (bytes > progress.bytes) {
         progress.bytes = bytes
@@ -416,6 +470,12 @@ export class Receiving {
       return undefined
     }
   }
+}
+
+/** Undefined if the sender is unknown. */
+function deliveryOf(secret: string, file: SentFile, names: string[], cid: string): Delivery | undefined {
+  const sender = file.sender ?? file.resumption?.id
+  return sender === undefined ? undefined : { secret, sender, names, cid }
 }
 
 const ended = (): NodeError => new NodeError('LINK_ENDED', 'this link has ended')

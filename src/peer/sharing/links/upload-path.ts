@@ -14,7 +14,7 @@ const systemFiles = new SystemFiles('')
 const isSystemFile = (folded: string): boolean => systemFiles.has(folded, false) || systemFiles.has(folded, true)
 
 /** Splits a path below a link's directory at its slashes. Throws NAME_INVALID, without quoting the sender's text. */
-export function parseUploadPath(path: string): string[] {
+export function parseUploadPath(path: string, { isDirectory = false } = {}): string[] {
   const { depthMax, bytesMax } = uploadPathLimits
   if (Buffer.byteLength(path) > bytesMax)
     throw new FilesError('NAME_INVALID', `a path must not be longer than ${bytesMax} bytes`)
@@ -22,21 +22,27 @@ export function parseUploadPath(path: string): string[] {
   const names = path.split('/')
   if (names.length > depthMax) throw new FilesError('NAME_INVALID', `a path must not have more than ${depthMax} levels`)
 
-  for (const name of names) requireHarmless(name)
+  for (const [at, name] of names.entries()) requireHarmless(name, { isFile: !isDirectory && at === names.length - 1 })
   return names
 }
 
+/**
+ * Control characters, and the embeddings, overrides and isolates that can reverse a name's letters. The marks of
+ * direction cannot, and are common in Hebrew and Arabic names.
+ */
+const controls = /[\p{Cc}\p{Cs}\u202a-\u202e\u2066-\u2069]/u
+
 /** Refuses a name that hides or disguises an entry, or affects other files, as a SQLite journal does. */
-function requireHarmless(name: string): void {
+function requireHarmless(name: string, { isFile }: { isFile: boolean }): void {
   const folded = foldedName(name)
   const problems = [
     { applies: name === '', text: 'be empty' },
     { applies: name.length > limits.nameUnitsMax, text: `have more than ${limits.nameUnitsMax} characters` },
     { applies: name.includes('\\'), text: 'contain a backslash' },
-    { applies: /[\p{Cc}\p{Cs}\p{Bidi_Control}]/u.test(name), text: 'contain control characters' },
+    { applies: controls.test(name), text: 'contain control characters' },
     { applies: folded.startsWith('.'), text: 'start with a dot' },
     { applies: isSystemFile(folded), text: 'be that of a system file, such as Thumbs.db' },
-    { applies: databaseOf(folded) !== undefined, text: 'be that of a database journal' },
+    { applies: isFile && databaseOf(folded) !== undefined, text: 'be that of a database journal' },
     { applies: originalOf(name) !== undefined, text: 'be that of a conflict copy' },
   ]
   const problem = problems.find(({ applies }) => applies)

@@ -1,7 +1,5 @@
 // The page asks for files with a link, a visitor sends some, and Home says what would burn with the house.
 import assert from 'node:assert/strict'
-import { mkdirSync, utimesSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import test from 'node:test'
 import { findingsOf, noBrowser, phone, Viewer } from '../../../interfaces/page/browser.ts'
 
@@ -18,33 +16,15 @@ test('a visitor sends files to a link that the page has made', { skip: noBrowser
 
   const { page: visitor } = await viewer.look(phone)
   await visitor.goto(url)
+  await visitor.getByText('There is room for 10 bytes').waitFor()
   const file = (name, size) => ({ name, mimeType: 'image/jpeg', buffer: Buffer.alloc(size) })
-  await visitor.getByLabel('Files').setInputFiles([file('<b>#1?.jpg', 6), file('large.jpg', 6)])
+  await visitor.getByLabel('Files', { exact: true }).setInputFiles([file('<b>#1?.jpg', 6), file('large.jpg', 6)])
   await visitor.getByRole('button', { name: 'Send' }).click()
-  await visitor.getByText('<b>#1?.jpg: received').waitFor()
-  await visitor.getByText('large.jpg: not sent, this link accepts 10 B in total').waitFor()
+  await visitor.getByText('1 file sent').waitFor()
+  await visitor.getByText('large.jpg could not be sent. This link accepts 10 B in total').waitFor()
   assert.deepEqual(await findingsOf(visitor), [])
   const files = await Array.fromAsync(viewer.peer.folders.files('party'), ({ name }) => name)
   assert.deepEqual(files, ['<b>#1?.jpg'])
-
-  const at = (...names) => join(viewer.directory, ...names)
-  for (const top of ['chosen', 'dropped']) {
-    for (const name of ['ann', 'empty']) mkdirSync(at(top, name), { recursive: true })
-    writeFileSync(at(top, 'ann', 'a.jpg'), 'a')
-    utimesSync(at(top, 'ann', 'a.jpg'), 1e9, 1e9)
-  }
-  await visitor.getByLabel('Or choose a whole folder').setInputFiles(at('chosen'))
-  const session = await visitor.context().newCDPSession(visitor)
-  const data = { items: [], files: [at('dropped')], dragOperationsMask: 1 }
-  for (const type of ['dragEnter', 'dragOver', 'drop'])
-    await session.send('Input.dispatchDragEvent', { type, x: 50, y: 50, data })
-
-  await visitor.getByText('dropped/empty: received').waitFor()
-  for (const top of ['chosen', 'dropped']) {
-    await visitor.getByText(`${top}/ann/a.jpg: received`).waitFor()
-    const [{ name, changedMs }] = await Array.fromAsync(viewer.peer.folders.files('party', `${top}/ann`))
-    assert.deepEqual([name, changedMs], ['a.jpg', 1e12])
-  }
 })
 
 test('Home names a folder without an off-site copy, and what would burn', { skip: noBrowser }, async () => {

@@ -11,6 +11,7 @@ import { openPeer } from '../../../../src/peer/operations/open.ts'
 import { inboxLimits } from '../../../../src/peer/sharing/links/receiving.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 import { bytesOf, Cluster, eventually, MiB } from '../../../twins/cluster.ts'
+import { cidOf } from '../../operations/files/content.ts'
 
 const cluster = new Cluster()
 const nas = cluster.create('nas')
@@ -197,6 +198,81 @@ test('an upload may be slow, any other body may not, and one that is cut off lea
   assert.deepEqual(await filesIn('photos/slow'), { slow: 'abcdef', last: 'wxyz' })
 })
 
+/** Asks for the offset as the page of a link does, and sends the bytes from `offset` to `end` if those are given. */
+async function piece(url, { sender, file = 'film', content, claimed = content }, offset, end) {
+  const claim = { file, cid: await cidOf(claimed), size: claimed.length, mtime: 0, sender: sender.repeat(32) }
+  const query = new URLSearchParams(offset === undefined ? claim : { ...claim, offset })
+  const body = offset === undefined ? undefined : content.subarray(offset, end)
+  return JSON.parse((await visit(`${url}/?piece&${query}`, { method: 'PUT', body }))[1])
+}
+
+test('a file that is sent again counts once, as long as the directory has it', async () => {
+  const url = await linkTo('photos/twice', { maxSize: 70 })
+  const again = async () => assert.equal((await put(url, 'a', 'a'.repeat(30)))[0], 201)
+  const room = async () => /room for (\d+) B/.exec((await visit(url))[1])[1]
+  await again()
+  await again()
+  assert.equal(await room(), '40')
+
+  await nas.peer.folders.deleteMany('photos', ['twice/a'])
+  assert.deepEqual(await filesIn('photos/twice'), {})
+  await again()
+  assert.equal(await room(), '10')
+  assert.deepEqual(Object.keys(await filesIn('photos/twice')), ['a'])
+})
+
+test('a sender resumes and repeats its own files, also after a restart, and learns of no others', async () => {
+  const content = Buffer.from(bytesOf(3 * MiB, 7))
+  const [ann, bob] = ['a', 'b'].map((sender) => ({ sender, content }))
+  const url = await linkTo('photos/pieces', { maxSize: 7 * MiB })
+  const unknown = { offset: 0, room: 7 * MiB }
+  assert.deepEqual(await piece(url, ann), unknown)
+  assert.equal((await piece(url, ann, 0, MiB)).offset, MiB)
+  assert.deepEqual(await piece(url, bob), unknown)
+  assert.equal((await piece(url, ann, 2 * MiB)).offset, MiB)
+  assert.equal((await piece(url, ann, MiB, 2 * MiB)).offset, 2 * MiB)
+  assert.deepEqual(await piece(url, ann, 2 * MiB), { offset: 3 * MiB, room: 4 * MiB })
+
+  assert.deepEqual(await piece(url, bob), { offset: 0, room: 4 * MiB })
+  assert.equal(
+    (await piece(url, { ...bob, content: Buffer.alloc(3 * MiB), claimed: content }, 0)).error.code,
+    'MISMATCH',
+  )
+  assert.deepEqual(await piece(url, bob, 0), { offset: 3 * MiB, room: MiB })
+
+  await gateway[Symbol.asyncDispose]()
+  await nas.stop()
+  await start()
+  assert.deepEqual(await piece(url, ann), { offset: 3 * MiB, room: MiB })
+  assert.equal((await piece(url, { sender: 'c', content })).error.code, 'LINK_FULL')
+  assert.equal((await piece(url, { sender: 'x', content })).error.code, 'REQUEST_INVALID')
+  assert.deepEqual(Object.keys(await filesIn('photos/pieces')), ['film'])
+})
+
+test('unfinished uploads and received files together stay within the limit', async () => {
+  const url = await linkTo('photos/unfinished', { maxSize: 5 * MiB })
+  const keptMiB = () =>
+    nas.peer.links.find(url.split('/').at(-1)).inbox.partials.map(({ sizeBytes }) => sizeBytes / MiB)
+  for (const seed of [1, 2, 3, 4])
+    await piece(url, { sender: 'a', content: Buffer.from(bytesOf(3 * MiB, seed)) }, 0, 2 * MiB)
+  assert.deepEqual(keptMiB(), [2, 2])
+
+  assert.equal((await put(url, 'whole', bytesOf(2 * MiB, 5)))[0], 201)
+  assert.deepEqual(keptMiB(), [2])
+})
+
+test('a directory may be named like a journal unless its database is beside it, and a name may mark its direction', async () => {
+  nas.write('photos/names/notes.db', 'mine')
+  await nas.peer.folders.scan('photos')
+  const url = await linkTo('photos/names')
+  const hebrew = '\u05e9\u05dc\u05d5\u05dd\u200f.jpg'
+  for (const path of ['travel-journal/a', 'food-journal?directory', 'notes.db-wal/a', encodeURIComponent(hebrew)])
+    assert.equal((await put(url, path, 'x'))[0], 201, path)
+
+  const paths = Object.keys(await filesIn('photos/names')).sort()
+  assert.deepEqual(paths, ['notes (2).db-wal/a', 'notes.db', 'travel-journal/a', hebrew])
+})
+
 test('an upload link needs its password, and ends with `link rm` or with its folder', async () => {
   await nas.peer.folders.create('drop', { private: true })
   const [locked, open] = [await linkTo('drop', { password: 'sesame' }), await linkTo('drop')]
@@ -208,6 +284,7 @@ test('an upload link needs its password, and ends with `link rm` or with its fol
   await nas.peer.folders.remove('drop', { yes: true })
   await nas.peer.folders.create('drop')
   assert.equal((await put(open, 'b', 'b'))[0], 410)
+  assert.match(String(await visit(`${open}/`, { headers: { accept: 'text/html' } })), /^404,.*This link does not work/s)
   const closed = (await Array.fromAsync(nas.peer.links.list())).filter(({ upload }) => upload?.closed)
   assert.deepEqual(
     closed.map(({ url }) => url),

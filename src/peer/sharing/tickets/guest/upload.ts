@@ -149,7 +149,8 @@ class GuestUpload {
       if (receipt === 'ended') throw this.#parts.visit.errorFor('unknown')
       if (receipt === 'unavailable') throw unavailable(path, this.#result.files)
       if (receipt === 'full') this.#failures.push(new NodeError('LINK_FULL', `the link has no room for '${path}'`))
-      if (receipt === 'name' && (path === part.path || isMissed(target))) this.#failures.push(misnamed(target))
+      if (receipt === 'name' && (path === part.path || isMissed(target, isFolder)))
+        this.#failures.push(misnamed(target))
       if (receipt === 'name') refused.push(path)
       if (receipt !== 'ok' || !isFolder) return
 
@@ -173,7 +174,7 @@ class GuestUpload {
   /** Sends an entry, unless it has arrived before as it is now. */
   async #sendOnce(entry: Entry): Promise<Receipt> {
     const { journal } = this.#parts
-    if (!isUploadPath(entry.target)) return 'name'
+    if (!isUploadPath(entry.target, entry.isFolder)) return 'name'
 
     const key = `${entry.target}\0${await this.#versionOf(entry)}`
     const hasArrived = journal.has(key)
@@ -309,9 +310,9 @@ function headerOf({ target, isFolder }: Entry): { name: string; path: string; is
   return { name: posix.basename(target), path: target, isDirectory: isFolder }
 }
 
-function isUploadPath(path: string): boolean {
+function isUploadPath(path: string, isDirectory: boolean): boolean {
   try {
-    parseUploadPath(path)
+    parseUploadPath(path, { isDirectory })
     return true
   } catch {
     return false
@@ -319,8 +320,8 @@ function isUploadPath(path: string): boolean {
 }
 
 /** A sender can expect some kinds of files to stay behind, but not one with an odd name or a long path. */
-function isMissed(target: string): boolean {
-  return !isUnwantedKind(posix.basename(target)) && !isUploadPath(target)
+function isMissed(target: string, isDirectory: boolean): boolean {
+  return !isUnwantedKind(posix.basename(target)) && !isUploadPath(target, isDirectory)
 }
 
 function misnamed(target: string): FilesError {
