@@ -4,53 +4,56 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
-import { useDevice } from '../live.js'
+import { useCan } from '../live.js'
 import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
-import { Choice, Field } from '../parts/fields.js'
+import { Choice, Field, Form } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
-import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { QrCode } from '../parts/qr.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
-import { counted, dateText, sentence, sizeText } from '../words.js'
+import { counted, dateText, momentText, sentence, sizeText } from '../words.js'
 import { LinkContents } from './link-contents.js'
 import { hubNotice, kindOptions, widestKind } from './link-kinds.js'
 import { PublishedList } from './published.js'
 import { Ticket } from './ticket.js'
 
 export function Links() {
-  // Answers can arrive out of order. Each request gets its own setter, which ignores an outdated answer.
-  const [links, newLinksSetter] = useNewest()
-  const [shownLink, show] = useState()
-  const reload = () => ask('link/ls').then(newLinksSetter(), sayWrong)
-  useEffect(() => void reload(), [])
+  const { value: links, error, reload } = useAnswer('link/ls', {}, { isLive: true })
+  const [openedLink, open] = useState()
 
-  if (!links) return html`<p class="quiet" role="status">Looking for links …</p>`
+  const failure = error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`
+  if (!links && !error) return html`<p class="quiet" role="status">Looking for links …</p>`
 
   const revoke = async ({ url, name }) => {
     await ask('link/rm', { link: url })
-    show(undefined)
+    open(undefined)
     say(`The link to ${name} was revoked`)
-    await reload()
   }
 
-  const onLinkChanged = (link) => {
-    // Update the dialog, unless it has been closed meanwhile.
-    show((current) => (current ? link : undefined))
-    reload()
-  }
+  // The dialog shows the link as it is listed now. One that has left the list has ended.
+  const shownLink =
+    openedLink && (links.find((link) => isSameLink(link, openedLink)) ?? { ...openedLink, hasEnded: true })
 
   return html`
     <header class="title"><h1>Links</h1></header>
+    ${failure}
     <${CloseToHome} links=${links} onChange=${reload} />
-    ${links.length === 0 && html`<${Nothing} />`}
-    ${links.length > 0 && html`<ul class="card rows list">${links.map((link) => linkRow(link, show))}</ul>`}
+    ${links?.length === 0 && html`<${Nothing} />`}
+    ${links?.length > 0 && html`<ul class="card rows list">${links.map((link) => linkRow(link, open))}</ul>`}
     <${PublishedList} />
-    ${shownLink && html`<${LinkDialog} link=${shownLink} onChange=${onLinkChanged} onClose=${() => show(undefined)} onEnd=${() => revoke(shownLink)} />`}
+    ${shownLink && html`<${LinkDialog} link=${shownLink} onChange=${reload} onClose=${() => open(undefined)} onEnd=${() => revoke(shownLink)} />`}
   `
+}
+
+/** The text of a ticket changes with this machine's addresses, and so does the start of a URL. */
+function isSameLink(one, other) {
+  const isTicketAlone = one.url === one.ticket && other.url === other.ticket
+  if (isTicketAlone) return one.made === other.made && one.name === other.name
+  return secretOf(one.url) === secretOf(other.url)
 }
 
 const linkRow = (link, show) => html`
@@ -70,36 +73,56 @@ const whoText = { everybody: 'Everybody', home: 'Local network', machine: 'This 
 const isMainlyTicket = ({ ticket, web }) => ticket !== undefined && !web
 
 function Badge({ link }) {
+  if (faultOf(link)) return html`<span class="state care">Does not work</span>`
   if (isMainlyTicket(link)) return html`<span class="state calm">Ticket: ${whoText[link.opens].toLowerCase()}</span>`
   return html`<span class=${`state ${link.opens === 'everybody' ? 'well' : 'care'}`}>${whoText[link.opens]}</span>`
 }
 
-function termsText({ expires, password, upload, gone, web, ticket, sending }) {
-  const parts = [expires ? `Until ${dateText(expires)}` : 'Until you revoke it']
+/** Why a link does not work; undefined if it does. */
+function faultOf({ gone, upload, hasEnded }) {
+  if (hasEnded) return 'has expired or was revoked'
+  if (gone) return 'shows nothing: its content was removed'
+  if (upload?.closed) return 'takes no more files: its folder was removed or made private, or its directory replaced'
+  return undefined
+}
+
+function termsOf({ expires, password, upload, web, ticket, sending }, timeText) {
+  const parts = [expires ? `Until ${timeText(expires)}` : 'Until you revoke it']
 
   if (sending) parts.push('while potluck send runs')
   if (web) parts.push('web link through your hub')
   if (web && ticket) parts.push('with a ticket')
   if (password) parts.push('with a password')
-  if (gone) parts.push('shows nothing: its content was removed')
-  if (upload?.closed)
-    parts.push('takes no more files: its folder was removed or made private, or its directory replaced')
   if (upload)
     parts.push(`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`)
 
-  return parts.join(', ')
+  return parts
 }
 
-const Nothing = () => html`
-  <div class="empty">
-    <${Icon} name="link" size=${36} />
-    <h2>No links yet</h2>
-    <p>A link shows a file or a folder to another person, in a browser or with a ticket. Open a file in <a href=${to('folders')}>your folders</a> to make one.</p>
-  </div>
-`
+const termsText = (link) => [...termsOf(link, dateText), faultOf(link)].filter(Boolean).join(', ')
+
+function Nothing() {
+  const can = useCan()
+  const place = can('folder/browse')
+    ? html`a file in <a href=${to('folders')}>your folders</a>`
+    : html`an item in <a href=${to('content')}>Content</a>`
+
+  return html`
+    <div class="empty">
+      <${Icon} name="link" size=${36} />
+      <h2>No links yet</h2>
+      <p>A link shows a file or a folder to another person, in a browser or with a ticket. Open ${place} to make one.</p>
+    </div>
+  `
+}
 
 /** Shows a link's URL, its ticket or both. `onChange` gets the updated link if its URL changes. */
 function LinkDialog({ link, onChange, onClose, onEnd }) {
+  const title = link.name || 'Link'
+  const fault = faultOf(link)
+  const faultBanner = fault && html`<p class="banner care" role="status">This link ${fault}.</p>`
+  if (link.hasEnded) return html`<${Dialog} title=${title} onClose=${onClose}>${faultBanner}<//>`
+
   const showsUrl = !isMainlyTicket(link)
   const view = showsUrl && viewAddressOf(link)
   const address = html`<${Address} link=${link} onChange=${onChange} />`
@@ -109,9 +132,11 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
   const foldedAddress = html`<details class="extras"><summary>It also opens in a browser</summary><div class="form">${address}</div></details>`
 
   return html`
-    <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
+    <${Dialog} title=${title} onClose=${onClose}>
+      ${faultBanner}
       ${showsUrl && address}
       ${link.ticket && html`<${Ticket} link=${link} />`}
+      <p class="quiet">${termsOf(link, momentText).join(', ')}.</p>
       ${link.contents && html`<${LinkContents} contents=${link.contents} isForBrowsers=${showsUrl} />`}
       ${isTicketWithUrl && foldedAddress}
       <div class="buttons">
@@ -130,7 +155,7 @@ function Address({ link, onChange }) {
   const isDirect = !web
 
   return html`
-    <p role="status"><strong>${reachText[opens]}</strong>${upload && ' It receives files, and shows nothing.'}</p>
+    ${!faultOf(link) && html`<p role="status"><strong>${reachText[opens]}</strong>${upload && ' It receives files, and shows nothing.'}</p>`}
     ${web && hubBanner(url)}
     ${isDirect && isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
     <${Copy} text=${url} what="Link" />
@@ -261,7 +286,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   const downloadTerms = html`<p>Whoever has the link can look at it and download it. They can change nothing.</p>`
 
   return html`
-    <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}>
+    <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}><${Form}>
       ${upload ? uploadTerms : downloadTerms}
       ${!kinds && html`<p class="quiet" role="status">Checking who can reach this machine …</p>`}
       ${kinds && html`<${Choice} legend="Kind of link" options=${kindOptions(kinds)} value=${kind} onChange=${setKind} />`}
@@ -276,24 +301,31 @@ function MakeLink({ linkTo, name, upload, onClose }) {
         <input type="text" autocomplete="off" value=${password} onInput=${(event) => setPassword(event.target.value)} />
       </label>
       ${kind && html`<div class="buttons"><${Act} key=${kind} class="main" run=${make}>Create the ${kind === 'ticket' ? 'ticket' : 'link'}<//></div>`}
-    <//>
+    <//><//>
   `
 }
 
 function linkRequest({ linkTo, name, days, kind, password, upload, maxSize }) {
+  // A keyboard may add a space after a word, which nobody would see or pass on.
+  const trimmed = password.trim()
+  if (password && !trimmed) throw new Error('a password needs more than spaces')
+  // The peer would take a bare number as bytes.
+  if (upload && /^[\d\s.,]+$/.test(maxSize)) throw new Error(`give the size limit a unit, such as ${maxSize.trim()} GB`)
+
   const request = { ref: linkTo, name }
   if (days !== 0) request.expiresMs = nowMs() + days * dayMs
   if (kind === 'web') request.web = true
   if (kind === 'ticket') request.ticket = true
-  if (password) request.password = password
+  if (trimmed) request.password = trimmed
   if (upload) Object.assign(request, { upload, maxSize })
   return request
 }
 
-/** The button that opens `MakeLink`. It is hidden on paired devices. */
+/** The button that opens `MakeLink`. It is hidden where no links can be made, as on paired devices. */
 export function LinkButton({ linkTo, name, upload = false }) {
   const [isOpen, open] = useState(false)
-  if (useDevice()) return undefined
+  const can = useCan()
+  if (!can('link')) return undefined
   return html`
     <button onClick=${() => open(true)}><${Icon} name="link" />${upload ? 'Ask for files' : 'Share'}</button>
     ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} upload=${upload} onClose=${() => open(false)} />`}
