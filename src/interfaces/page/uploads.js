@@ -1,4 +1,5 @@
-// The uploads of this page, which continue while the user looks at another view.
+// The uploads of this page, which continue while the user looks at another view. They go through one queue, whose
+// progress and results parts/uploading.js shows.
 import { useLayoutEffect, useState } from 'preact/hooks'
 import { kindOf } from './content.js'
 import { keepAwake } from './upload/awake.js'

@@ -83,7 +83,9 @@ test('photos and a video survive a cut and a reload, and count once', { skip: no
   await sees('This link does not work')
 })
 
-test('directories keep their times, and empty ones arrive or are mentioned', { skip: noChromium('a drop') }, async () => {
+test('directories keep their times, and empty ones arrive or are mentioned', {
+  skip: noChromium('a drop'),
+}, async () => {
   await using viewer = await Viewer.open()
   const { folders, links } = viewer.peer
   const at = (...names) => join(viewer.directory, ...names)

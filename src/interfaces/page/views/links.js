@@ -157,7 +157,7 @@ function Address({ link, onChange }) {
   return html`
     ${!faultOf(link) && html`<p role="status"><strong>${reachText[opens]}</strong>${upload && ' It receives files, and shows nothing.'}</p>`}
     ${web && hubBanner(url)}
-    ${isDirect && isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
+    ${isDirect && isLocal && !faultOf(link) && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
     <${Copy} text=${url} what="Link" />
     ${!isLocal && html`<${QrCode} text=${url} label="QR code of the link" />`}
     ${isDirect && opens === 'home' && internetHint()}
