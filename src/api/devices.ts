@@ -29,6 +29,7 @@ export const ui = operation({
     ),
     readOnly: optional(flag('the device cannot change anything')),
     validMs: optional(quantity('duration', 'how long the pairing link works, milliseconds; default: 10 minutes')),
+    cancel: optional(text('a pairing link to end, unless it has been used; no new link is created')),
   },
   result: object({
     url: text(),

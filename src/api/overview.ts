@@ -76,6 +76,7 @@ const setting = object({
   kind: word(['text', 'list', 'number', 'size', 'time', 'flag', 'choice']),
   choices: optional(list(text())),
   atOnce: flag('true if a change applies immediately; false if it needs a restart'),
+  unused: optional(flag('the setting has no effect in the network of this peer, or on a hub')),
   isDefault: flag('true if the setting has not been set'),
   variable: optional(text('the environment variable that overrides the saved value in this run')),
 })
@@ -84,6 +85,7 @@ export type SettingInfo = TypeOf<typeof setting>
 const usable = object({
   operations: list(text(), 'their routes, such as `pin/restore`; some options of one may still need an admin'),
   isOpen: flag('true if this peer is in the open network'),
+  isHub: flag('true if this peer is the hub of a cluster, and no member of it'),
 })
 export type Usable = TypeOf<typeof usable>
 
@@ -101,7 +103,7 @@ export const overviewOperations = {
   }),
   usable: operation({
     path: 'usable',
-    summary: 'List the operations that work for this caller, given the network and the role of this machine',
+    summary: 'List the operations that work for this caller, on this kind of peer',
     allows: 'read',
     result: usable,
   }),

@@ -4,6 +4,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after, nowMs } from './clock.js'
 import { ask, pass } from './peer.js'
+import { withTraffic } from './traffic-log.js'
 
 const hiddenMs = 30_000
 const silentMs = 30_000
@@ -12,10 +13,10 @@ const retryMs = 2_000
 /**
  * `link` is the state of the connection: `connecting`, `live`, `lost` or `refused`. `status`, `members`, `folders` and
  * `traffic` are the latest events of those topics, undefined until the first arrives. `isOutdated` means that the
- * peer's potluck version has changed since the page was loaded. `can` and `isOpenPeer` are what `useCan` and
- * `useIsOpenPeer` give.
+ * peer's potluck version has changed since the page was loaded. `usable` is the answer of that operation, and
+ * `can` is what `useCan` gives. `trafficLog` has the recent `traffic` events.
  */
-let state = { link: 'connecting' }
+let state = { link: 'connecting', trafficLog: [] }
 const listeners = new Set()
 
 function change(part) {
@@ -60,7 +61,7 @@ export const useCan = () => useLive((live) => live.can)
  * Whether this peer is in the open network, where all that it stores is public. Known before any view is drawn.
  * @returns {boolean}
  */
-export const useIsOpenPeer = () => useLive((live) => live.isOpenPeer)
+export const useIsOpenPeer = () => useLive((live) => live.usable?.isOpen)
 
 /** Whether the peer answers. An effect that depends on it can repeat what failed during an outage. */
 export const useIsConnected = () => useLive((live) => live.link === 'live')
@@ -113,9 +114,8 @@ async function learnOperations() {
     return
   }
 
-  const operations = usable.operations.join()
-  if (operations === state.operations && usable.isOpen === state.isOpenPeer) return
-  change({ operations, can: (path) => usable.operations.includes(path), isOpenPeer: usable.isOpen })
+  if (JSON.stringify(usable) === JSON.stringify(state.usable)) return
+  change({ usable, can: (path) => usable.operations.includes(path) })
 }
 
 function disconnect() {
@@ -142,6 +142,7 @@ function applyEvent(topic, value) {
   // The loaded scripts belong to the release that served them, so another version makes the page outdated.
   const isNewer = topic === 'status' && state.status && state.status.version !== value.version
   change({ link: 'live', [topic]: value, ...(isNewer && { isOutdated: true }) })
+  if (topic === 'traffic') change({ trafficLog: withTraffic(state.trafficLog, { ...value, atMs: nowMs() }) })
   void learnOperations()
 }
 

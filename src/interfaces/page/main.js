@@ -13,7 +13,7 @@ import { useErrorBoundary, useLayoutEffect } from 'preact/hooks'
 import { DeviceDoor, enterDevice } from './device-door.js'
 import { useCan, useLive, watch } from './live.js'
 import { Connection, Frame } from './parts/frame.js'
-import { enter, isDevicePage, pass } from './peer.js'
+import { enter, isDevicePage, keyInAddress, pass } from './peer.js'
 import { usePlace } from './place.js'
 import { Activity } from './views/activity.js'
 import { Content } from './views/content.js'
@@ -22,21 +22,24 @@ import { Folders } from './views/folders.js'
 import { Home } from './views/home.js'
 import { Links } from './views/links.js'
 import { Machines } from './views/machines.js'
+import { Peers } from './views/peers.js'
 import { Search } from './views/search.js'
 import { Settings } from './views/settings.js'
 import { showBidiControls } from './visible-text.js'
 
 /**
  * In navigation order. A view gets the remaining path segments as `names`, and the query string as `query`. It is
- * offered only if the operation in `needs` works here.
+ * offered only if the operation in `needs` works here, and the one in `unless` does not.
  */
 const allViews = [
   { name: 'home', title: 'Home', icon: 'home', View: Home, needs: 'space' },
   { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, needs: 'folder/ls' },
   { name: 'content', title: 'Content', icon: 'list', View: Content, needs: 'content', isBesideBrand: true },
   { name: 'links', title: 'Links', icon: 'link', View: Links, needs: 'link' },
-  { name: 'machines', title: 'Machines', icon: 'machine', View: Machines, needs: 'machines' },
+  { name: 'machines', title: 'Machines', icon: 'machine', View: Machines, needs: 'members' },
+  { name: 'machines', title: 'Peers', icon: 'machine', View: Peers, needs: 'peers', unless: 'members' },
   { name: 'devices', title: 'Phones', icon: 'phone', View: Devices, needs: 'folder/places' },
+  { name: 'devices', title: 'Keys', icon: 'key', View: Devices, needs: 'key/ls', unless: 'folder/places' },
   { name: 'activity', title: 'Activity', icon: 'activity', View: Activity, needs: 'activity' },
   { name: 'search', title: 'Search', icon: 'search', View: Search, needs: 'search' },
   { name: 'settings', title: 'Settings', icon: 'settings', View: Settings, needs: 'settings', isBesideBrand: true },
@@ -49,7 +52,7 @@ function Page({ isIn, refusal }) {
   } = usePlace()
   const link = useLive((live) => live.link)
   const can = useCan()
-  const views = allViews.filter(({ needs }) => can?.(needs))
+  const views = allViews.filter(({ needs, unless }) => can?.(needs) && !can(unless))
   const view = views.find((listed) => listed.name === name) ?? views[0]
   useLayoutEffect(() => scrollTo(0, 0), [view])
   const [failure] = useErrorBoundary((error) => console.error(error))
@@ -91,6 +94,11 @@ for (const type of ['dragover', 'drop']) {
 }
 
 async function enterOwner() {
+  // A login link that is opened in this tab changes only the fragment, so reload to use it.
+  addEventListener('hashchange', () => {
+    if (keyInAddress()) location.reload()
+  })
+
   const refusal = await enter().then(
     () => undefined,
     () => 'This link was already used, or has expired.',

@@ -15,9 +15,11 @@ const unreached = () => new PeerError({ code: 'NO_PEER', message: 'potluck does 
 
 export const pass = () => localStorage.getItem(passStorageKey) ?? ''
 
+export const keyInAddress = () => /^#open=([\w-]+)$/.exec(location.hash)?.[1]
+
 /** If the page's URL has a sign-in key, exchanges that key for a pass. Throws PeerError. */
 export async function enter() {
-  const key = /^#open=([\w-]+)$/.exec(location.hash)?.[1]
+  const key = keyInAddress()
   if (!key) return
 
   history.replaceState(null, '', '/#/')

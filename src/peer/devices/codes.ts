@@ -10,13 +10,14 @@ interface Code {
   terms: KeyTerms
   /** When the code expires. It uses the wall clock, which also runs while the machine sleeps. */
   expiresMs: number
-  state: 'unused' | 'used' | 'replaced'
+  state: 'unused' | 'used' | 'replaced' | 'cancelled'
 }
 
 const refusals = {
   unknown: 'this pairing code is not valid; it may be incomplete, or from before potluck was restarted',
   used: 'this pairing code was already used; each code works once',
   replaced: 'this pairing code was replaced by a newer one',
+  cancelled: 'this pairing code was cancelled on the machine that showed it',
   expired: 'this pairing code has expired',
 }
 
@@ -55,6 +56,11 @@ export class PairingCodes {
       this.#codes.delete(oldest!)
     }
     return code
+  }
+
+  cancel(text: string): void {
+    const code = this.#codes.get(sha256Text(text))
+    if (code?.state === 'unused') code.state = 'cancelled'
   }
 
   /** Uses up the code `text` and runs `pair`. If `pair` fails, the code can be used again. Throws PAIRING_REFUSED. */

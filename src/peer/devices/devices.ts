@@ -146,6 +146,12 @@ export class Devices implements Worker, AsyncDisposable {
       )
   }
 
+  /** Ends a link that `pair` has returned. It does nothing if the link is used or unknown. */
+  cancelPairing(url: string): Promise<void> {
+    const code = url.split('#pair=').at(-1)!
+    return this.#turns.run(async () => this.#codes.cancel(code))
+  }
+
   /** Trades a code for a new device. Throws PAIRING_REFUSED. */
   redeem(code: string): Promise<{ id: string; secret: Uint8Array }> {
     const { keys, random, log } = this.#deps

@@ -33,6 +33,13 @@ export async function readCertificate(settings: TlsSettings): Promise<Certificat
   return { pem, x509 }
 }
 
+/** Checks one of the two files before its setting is saved, when the other may still be missing. Throws CONFIG_INVALID. */
+export async function requireReadable(name: keyof TlsSettings, path: string): Promise<void> {
+  await readFile(path).catch((error: unknown) => {
+    throw new NodeError('CONFIG_INVALID', `config: '${name}' must be a file that can be read: ${sentenceOf(error)}`)
+  })
+}
+
 /** The certificate, or what is wrong with the pair. */
 export async function parseCertificate({ cert, key }: Certificate['pem']): Promise<X509Certificate | string> {
   const { createSecureContext } = process.getBuiltinModule('node:tls')

@@ -13,6 +13,7 @@ import { similarNames } from '../../core/input/similar.ts'
 import { limits } from '../../core/limits.ts'
 import { exactSize, parseRate, parseSize } from '../../core/units.ts'
 import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
+import { requireReadable } from './certificate.ts'
 import { type AlertsConfig, alertKeys } from './config-alerts.ts'
 import { type HubConfig, hubKeys } from './config-hub.ts'
 import { type LockConfig, lockKeys } from './config-locks.ts'
@@ -452,6 +453,7 @@ export async function configure(home: Home, key?: string, value?: string): Promi
   const changed = { ...settings, [key]: parsed }
   if (key === 'bootstrap' || key === 'network') requireBootstrapAllowed(mergeConfig({}, changed))
   if (Object.hasOwn(webKeys, key)) requireSeparateOrigins(mergeConfig({}, changed))
+  if ((key === 'tls.cert' || key === 'tls.key') && parsed) await requireReadable(key, String(parsed))
 
   await writeSettings(home, changed)
   return { [key]: parsed }

@@ -127,3 +127,9 @@ export function hasMetNobody({ members, records }: Pick<Components, 'members' | 
 export function isInOpenNetwork({ isAlone, publicPins }: Pick<Components, 'isAlone' | 'publicPins'>): boolean {
   return isAlone || publicPins !== undefined
 }
+
+/** Both are false for a member, also after its cluster has forgotten it. */
+export function kindOfPeer(components: Components): { isOpen: boolean; isHub: boolean } {
+  const isOpen = isInOpenNetwork(components)
+  return { isOpen, isHub: !isOpen && components.members.standing === 'none' }
+}

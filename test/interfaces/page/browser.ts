@@ -10,6 +10,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { openGateway } from '../../../src/interfaces/gateway/server.ts'
 import { type ApiServer, openApiServer } from '../../../src/interfaces/http/server.ts'
 import { Sessions } from '../../../src/interfaces/http/sessions.ts'
+import type { Config } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import type { LocalPeer } from '../../../src/peer/operations/local-peer.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
@@ -41,14 +42,16 @@ export class Viewer implements AsyncDisposable {
   static async open({
     as = (peer) => peer,
     isFirstRun = false,
+    settings = {},
   }: {
     as?: (peer: LocalPeer) => Peer
     isFirstRun?: boolean
+    settings?: Partial<Config>
   } = {}): Promise<Viewer> {
     await using scope = new AsyncDisposableStack()
     const directory = await mkdtemp(join(tmpdir(), 'potluck-page-'))
     scope.defer(() => rm(directory, { recursive: true, force: true }))
-    const peer = scope.use(await open(directory, 'laptop'))
+    const peer = scope.use(await open(directory, 'laptop', settings))
     if (!isFirstRun) await peer.overview.setup({ step: 'done' })
     const common = { host: '127.0.0.1', port: 0, token: 'token' }
     const page = { links: peer.page, sessions: new Sessions(systemRandom.bytes(32), systemClock) }
@@ -57,7 +60,7 @@ export class Viewer implements AsyncDisposable {
     const server = await serve(0)
     peer.page.address = server.address
     const { reading, routing, links, thumbnails } = peer
-    const shown = { ...common, network: 'private' as const }
+    const shown = { ...common, network: peer.settings.network }
     const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, shown))
     peer.page.gateway = gateway.address
     peer.opening.servedAt(gateway.address)
@@ -117,8 +120,8 @@ export class Viewer implements AsyncDisposable {
   }
 }
 
-function open(directory: string, name: string): Promise<LocalPeer> {
-  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false, name }
+export function open(directory: string, name: string, settings: Partial<Config> = {}): Promise<LocalPeer> {
+  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false, name, ...settings }
   return openPeer({ home: new Home(join(directory, `home of ${name}`)), online: true, doing: 'start', flags })
 }
 

@@ -150,7 +150,7 @@ test('on a phone: bad invites are explained, a good one joins, and part of a fol
   await press('Finish')
   await page.getByRole('link', { name: 'Machines', exact: true }).click()
   await sees('Only an admin can add or remove machines')
-  assert.ok(await page.getByRole('button', { name: 'Add a machine' }).isDisabled())
+  assert.equal(await page.getByRole('button', { name: 'Add a machine' }).count(), 0)
   await check('member')
 })
 

@@ -36,6 +36,7 @@ const claim = { file: 'copy', cid: taxes.cid, size: taxes.size }
 
 const allowed: Record<string, Row> = {
   status: ['list'],
+  usable: ['list'],
   search: ['list', { words: 'beach' }],
   'folder/ls': ['list'],
   'folder/status': ['read'],

@@ -56,6 +56,7 @@ const comparisons = {
     isMarked: ({ partial }) => partial,
   },
   'overview.space': local,
+  'overview.usable': local,
   'disks.list': local,
   events: { ...local, count: 1 },
   peers: local,

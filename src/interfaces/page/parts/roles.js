@@ -1,5 +1,5 @@
 // The roles of machines as the page names them, and this machine's role, with which views explain why a control is
-// disabled.
+// absent or disabled.
 import { html } from 'htm/preact'
 import { useLive } from '../live.js'
 
@@ -28,7 +28,7 @@ export function useRole() {
 }
 
 /**
- * Explains a disabled control, unless this machine is an admin. `action` completes "Only an admin can".
+ * Explains an absent or disabled control, unless this machine is an admin. `action` completes "Only an admin can".
  * @param {{ action: string }} props
  */
 export function AdminOnly({ action }) {

@@ -3,7 +3,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { groupBy } from '../group-by.js'
-import { useLive, useNow } from '../live.js'
+import { useCan, useLive, useNow } from '../live.js'
 import { Icon } from '../parts/icon.js'
 import { useNewest } from '../parts/newest.js'
 import { sayWrong } from '../parts/notice.js'
@@ -52,7 +52,7 @@ const Nothing = () => html`
   <div class="empty">
     <${Icon} name="activity" size=${36} />
     <h2>Nothing has happened yet</h2>
-    <p>Changes in your folders, and machines that come and go, will appear here.</p>
+    ${useCan()('members') && html`<p>Changes in your folders, and machines that come and go, will appear here.</p>`}
   </div>
 `
 
@@ -62,5 +62,6 @@ function Happening({ at, about, text, folder }) {
     <span class="name plainly">${text}</span>
     <time class="quiet" datetime=${at}>${timeText(at)}</time>
   `
-  return folder ? html`<a href=${to('folders', folder)}>${content}</a>` : html`<div>${content}</div>`
+  const hasFolders = useCan()('folder/ls')
+  return folder && hasFolders ? html`<a href=${to('folders', folder)}>${content}</a>` : html`<div>${content}</div>`
 }

@@ -1,7 +1,7 @@
 // The paired phones and the access keys of other programs, with the ways to add and to revoke them.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
-import { useLive, useNow } from '../live.js'
+import { useCan, useLive, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
@@ -28,28 +28,31 @@ export function Devices() {
   useEffect(() => void load(), [now, dialog])
 
   const close = () => setDialog(undefined)
+  const hasFolders = useCan()('folder/ls')
   const devices = keys?.filter(({ device }) => device) ?? []
+
+  const pairButton = html`<button class="main" onClick=${() => setDialog('pair')}><${Icon} name="plus" />Pair a phone</button>`
+  const keyButton = html`<button onClick=${() => setDialog('key')}><${Icon} name="key" />Create a key</button>`
+
+  const phones = html`
+    ${devices.length === 0 ? html`<${NoDevices} />` : html`<${Keys} keys=${devices} label="Paired devices" onRevoke=${setDialog} />`}
+    <header class="title subtitle">
+      <div>
+        <h2>Access keys</h2>
+        <p class="quiet">For programs that use S3, WebDAV or the IPFS APIs.</p>
+      </div>
+      ${keyButton}
+    </header>
+  `
 
   return html`
     <header class="title">
-      <h1>Phones</h1>
-      ${keys && html`<button class="main" onClick=${() => setDialog('pair')}><${Icon} name="plus" />Pair a phone</button>`}
+      <h1>${hasFolders ? 'Phones' : 'Access keys'}</h1>
+      ${keys && (hasFolders ? pairButton : keyButton)}
     </header>
     ${!keys && html`<p class="quiet" role="status">${failure ? sentence(failure.message) : 'Loading devices …'}</p>`}
-    ${
-      keys &&
-      html`
-        ${devices.length === 0 ? html`<${NoDevices} />` : html`<${Keys} keys=${devices} label="Paired devices" onRevoke=${setDialog} />`}
-        <header class="title subtitle">
-          <div>
-            <h2>Access keys</h2>
-            <p class="quiet">For programs that use S3, WebDAV or the IPFS APIs.</p>
-          </div>
-          <button onClick=${() => setDialog('key')}><${Icon} name="key" />Create a key</button>
-        </header>
-        <${Keys} keys=${keys.filter(({ device }) => !device)} label="Access keys" onRevoke=${setDialog} />
-      `
-    }
+    ${keys && (hasFolders ? phones : html`<p class="quiet hint">For programs that use the IPFS APIs.</p>`)}
+    ${keys && html`<${Keys} keys=${keys.filter(({ device }) => !device)} label="Access keys" onRevoke=${setDialog} />`}
     ${dialog === 'pair' && html`<${PairDevice} keys=${keys} now=${now} onClose=${close} />`}
     ${dialog === 'key' && html`<${CreateKey} onClose=${close} />`}
     ${typeof dialog === 'object' && html`<${Revoke} accessKey=${dialog} onClose=${close} />`}

@@ -3,7 +3,7 @@
 
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
-import { useLive, useNow } from '../live.js'
+import { useCan, useLive, useNow } from '../live.js'
 import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
@@ -20,6 +20,7 @@ import { FirstRun } from './first-run.js'
 import { MakePrivateDialog, useKindText } from './folder-private.js'
 import { Kits } from './kits.js'
 import { OffSite } from './off-site.js'
+import { OutsideHome } from './outside-home.js'
 import { Risk } from './risk.js'
 import { Safety } from './safety.js'
 
@@ -27,7 +28,12 @@ import { Safety } from './safety.js'
  * `subject`, the second name in the address, is a folder for `private`, a zone for `zone`, and a machine for `risk`.
  */
 export function Home({ names: [part, subject] }) {
-  if (part === 'kits') return html`<${Kits} />`
+  const can = useCan()
+  const isOutside = useLive(({ usable }) => usable.isOpen || usable.isHub)
+  if (isOutside) return html`<${OutsideHome} />`
+  if (!can('risk')) return html`<${Summary} />`
+
+  if (part === 'kits' && can('kit/ls')) return html`<${Kits} />`
   if (part === 'private') return html`<${Summary} /><${MakePrivateDialog} name=${subject} onClose=${() => go(to())} />`
   if (part === 'zone') return html`<${Risk} key=${subject} zone=${subject} />`
   return part === 'risk' ? html`<${Risk} key=${subject} machine=${subject} />` : html`<${Summary} />`
@@ -36,6 +42,7 @@ export function Home({ names: [part, subject] }) {
 function Summary() {
   const setup = useAnswer('setup')
   const { role } = useRole()
+  const can = useCan()
   const status = useLive((live) => live.status)
   const members = useLive((live) => live.members)
   const folders = useLive((live) => live.folders)
@@ -59,7 +66,7 @@ function Summary() {
   return html`
     <${Safety} status=${status} members=${presentMembers} folders=${folders} isNew=${isNew} />
     ${role !== 'storage' && folders.length === 0 && !hasOtherFolders && html`<${HiddenFolders} />`}
-    ${isNew && html`<${Begin} isAlone=${presentMembers.length < 2} />`}
+    ${isNew && can('folder/share') && html`<${Begin} isAlone=${presentMembers.length < 2 && can('invite')} />`}
     <div class="columns">
       <div class="stack">
         <${Machines} members=${presentMembers} chosen=${chosen} />

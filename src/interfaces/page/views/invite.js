@@ -6,7 +6,6 @@ import { useState } from 'preact/hooks'
 import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
-import { nameOf } from '../parts/members.js'
 import { useRole } from '../parts/roles.js'
 import { to } from '../place.js'
 import { FolderGrants, otherHouseOptions, RoleAndExpiry } from './invite-options.js'
@@ -55,14 +54,14 @@ const joinedBanner = (names, onClose) => html`
 `
 
 export const ShareInstead = () => html`
-  <p class="quiet">To share files with another person, do not send an invite: open them in <a href=${to('folders')}>your folders</a> and choose “Link”.</p>
+  <p class="quiet">To share files with another person, do not send an invite: open them in <a href=${to('folders')}>your folders</a> and choose “Share”.</p>
 `
 
-/** The names of the machines that have joined since the first render. */
+/** The names of the machines that have joined since the first render. A name arrives a little later. */
 export function useNewMembers() {
   /** @type {MemberInfo[]} */
   const members = useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members) ?? []
   const present = members.filter(({ state }) => state !== 'left')
   const [before] = useState(() => new Set(present.map(({ peerId }) => peerId)))
-  return present.filter(({ peerId }) => !before.has(peerId)).map(nameOf)
+  return present.filter(({ peerId }) => !before.has(peerId)).map(({ name }) => name ?? 'A new machine')
 }

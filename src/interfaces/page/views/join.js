@@ -2,9 +2,11 @@
 // of this machine that the members will be able to read, and waits for the user's consent.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
+import { useIsOpenPeer } from '../live.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { EndsAtLogout } from '../parts/autostart.js'
+import { Dialog } from '../parts/dialog.js'
 import { Field, Form, Option } from '../parts/fields.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
@@ -16,6 +18,10 @@ import { counted } from '../words.js'
  */
 const previewLengthMin = 100
 
+/** @param {{ onClose: () => void }} props */
+export const JoinDialog = ({ onClose }) =>
+  html`<${Dialog} title="Join a cluster" onClose=${onClose}><${JoinForm} isInUse onJoined=${onClose} /><//>`
+
 /** @param {{ onJoined: () => unknown, onTried?: () => void, isInUse?: boolean, children?: unknown }} props */
 export function JoinForm({ onJoined, onTried, isInUse, children }) {
   const [line, setLine] = useState('')
@@ -23,6 +29,8 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   const { value: visible } = useAnswer('join/preview', {})
   /** @type {ReturnType<typeof useAnswer<import('../../../api/cluster.ts').JoinPreview>>} */
   const { value: preview, isLoading } = useAnswer('join/preview', line.length > previewLengthMin ? { line } : {})
+  const isOpenPeer = useIsOpenPeer()
+  const [agreesToLeave, setAgreesToLeave] = useState(false)
   const [isAgreed, setAgreed] = useState(false)
   const [secondHome, setSecondHome] = useState(
     /** @type {import('../../../api/setup.ts').SetupResult | undefined} */ (undefined),
@@ -36,7 +44,9 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
 
   const isOwnCluster = preview?.origin === 'own' || preview?.origin === 'outdated'
   const things = visible && !isForFriend && !isOwnCluster ? thingsIn(visible) : []
-  const mayJoin = visible !== undefined && !isLoading && (things.length === 0 || isAgreed)
+  const leavesOpenNetwork = isOpenPeer && !isForFriend
+  const hasConsent = (things.length === 0 || isAgreed) && (!leavesOpenNetwork || agreesToLeave)
+  const mayJoin = visible !== undefined && !isLoading && hasConsent
 
   const keepFriendsCopies = async () => {
     const result = await ask('setup/apply', { invite: line })
@@ -65,6 +75,7 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
         onChange=${setLine}
       />
       ${isForFriend && html`<p class="banner">This invite is for keeping a friend's encrypted copies, up to 100 GB. They get a second home directory with its own service, and your own cluster stays as it is.</p>`}
+      ${leavesOpenNetwork && html`<${LeavesOpenNetwork} checked=${agreesToLeave} onChange=${setAgreesToLeave} />`}
       ${things.length > 0 && html`<${BroughtAlong} things=${things} hasFolders=${Boolean(visible?.folders.length)} />`}
       ${things.length > 0 && html`<${Option} label="Share all of that with the cluster" checked=${isAgreed} onChange=${setAgreed} />`}
       ${preview?.disclosure && html`<p class="banner care">Joining turns on the rendezvous, which connects houses without an open port: ${preview.disclosure}.</p>`}
@@ -72,6 +83,13 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
       ${children}
     <//>`
 }
+
+/** @param {{ checked: boolean, onChange: (checked: boolean) => void }} props */
+const LeavesOpenNetwork = ({ checked, onChange }) => html`
+  <p class="banner care">
+    This peer then leaves the open network for good. Strangers can no longer fetch its pins from it, and it stops announcing them and its IPNS names.
+  </p>
+  <${Option} label="Leave the open network" checked=${checked} onChange=${onChange} />`
 
 /** @param {import('../../../api/setup.ts').SetupResult} props */
 const SecondHome = ({ home, service }) => html`

@@ -1,8 +1,8 @@
 // The dialogs that pair a device and that create an access key. Both ask for a name, the folders, and whether changes
 // are allowed.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
-import { useLive } from '../live.js'
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { useCan, useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
@@ -11,7 +11,7 @@ import { sayWrong } from '../parts/notice.js'
 import { QrCode } from '../parts/qr.js'
 import { ask, askList } from '../peer.js'
 import { to } from '../place.js'
-import { compareNames, timeText } from '../words.js'
+import { compareNames, sentence, timeText } from '../words.js'
 
 /**
  * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean, appendOnly?: boolean, admin?: boolean }} KeyRequest
@@ -37,16 +37,21 @@ function permissionText({ readOnly, appendOnly, admin }) {
  * @param {{ name?: string, offersAll?: boolean, action: string, onSubmit: (request: KeyRequest) => Promise<void>, children?: unknown }} props
  */
 function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }) {
+  const hasFolders = useCan()('folder/ls')
   const [listedFolders, setListedFolders] = useState(
-    /** @type {{ name: string, id?: string, private?: boolean }[] | undefined} */ (undefined),
+    /** @type {{ name: string, id?: string, private?: boolean }[] | undefined} */ (hasFolders ? undefined : []),
   )
+  const [failure, setFailure] = useState(/** @type {Error | undefined} */ (undefined))
   const [name, setName] = useState(suggested)
   const [chosen, choose] = useState(/** @type {string[]} */ ([]))
-  const [isAll, setAll] = useState(false)
+  const [isAll, setAll] = useState(!hasFolders)
   const [readOnly, setReadOnly] = useState(false)
   const [isAppending, setAppending] = useState(false)
-  useEffect(() => void askList('folder/ls').then(setListedFolders, sayWrong), [])
+  useEffect(() => {
+    if (hasFolders) askList('folder/ls').then(setListedFolders, setFailure)
+  }, [])
 
+  if (failure) return html`<p class="wrong" role="alert">${sentence(failure.message)}</p>`
   if (!listedFolders) return html`<p class="quiet" role="status">Loading folders …</p>`
   if (listedFolders.length === 0 && !offersAll)
     return html`<p>There is no folder for a phone to use yet. <a href=${to('folders')}>Add a folder</a> first.</p>`
@@ -64,6 +69,14 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
     return html`<${Choice} key=${folder} isOn=${chosen.includes(folder)} set=${set} text=${name} hint=${isPrivate && 'Private'} />`
   }
 
+  const folderChoices = html`
+    <fieldset>
+      <legend>Folders</legend>
+      ${offersAll && html`<${Choice} isOn=${isAll} set=${setAll} text="Everything that is not private" hint="Also later folders, and the IPFS APIs" />`}
+      ${!isAll && listedFolders.toSorted((a, b) => compareNames(a.name, b.name)).map(folderChoice)}
+    </fieldset>
+  `
+
   const submit = async () => {
     await onSubmit(requestOf({ name, chosen, isAll, readOnly, isAppending }))
   }
@@ -73,13 +86,9 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
   return html`
     <form class="key-form">
       <label>Name<input type="text" autocomplete="off" value=${name} onInput=${onNameInput} /></label>
-      <fieldset>
-        <legend>Folders</legend>
-        ${offersAll && html`<${Choice} isOn=${isAll} set=${setAll} text="Everything that is not private" hint="Also later folders, and the IPFS APIs" />`}
-        ${!isAll && listedFolders.toSorted((a, b) => compareNames(a.name, b.name)).map(folderChoice)}
-      </fieldset>
+      ${hasFolders && folderChoices}
       <${Choice} isOn=${readOnly} set=${setReadOnly} text="Read-only" hint="It cannot upload, rename or delete" />
-      ${offersAll && !readOnly && html`<${Choice} isOn=${isAppending} set=${setAppending} text="Append-only" hint="For backups over S3: it cannot replace or delete" />`}
+      ${offersAll && hasFolders && !readOnly && html`<${Choice} isOn=${isAppending} set=${setAppending} text="Append-only" hint="For backups over S3: it cannot replace or delete" />`}
       ${children}
       <div class="buttons"><${Act} class="main" run=${submit}>${action}<//></div>
     </form>
@@ -120,6 +129,11 @@ export function PairDevice({ keys, now, onClose }) {
 
   /** @param {KeyRequest | undefined} request */
   const create = async (request) => set({ request, pairing: await ask('ui', { pair: true, ...request }) })
+
+  // The code ends with the dialog, however that is closed. Cancelling a used code does nothing.
+  useLayoutEffect(() => {
+    if (pairing) return () => void ask('ui', { cancel: pairing.url }).catch(sayWrong)
+  }, [pairing])
 
   if (!pairing) {
     return html`
@@ -176,7 +190,7 @@ const Code = ({ url, otherUrls, expires, opens, selfSigned, fingerprint }) => ht
   ${reachNotes[opens] && html`<p class="banner care pairing-note">${reachNotes[opens]}</p>`}
   ${selfSigned && certificateNote(fingerprint)}
   <${QrCode} text=${url} label="QR code of the pairing link" />
-  <p class="quiet pairing-hint">Scan it with a phone on the same network. It works once, until ${timeText(expires)}.</p>
+  <p class="quiet pairing-hint">Scan it with a phone on the same network. It works once, until ${timeText(expires)} or until you close this.</p>
   <${Copy} text=${url} what="Pairing link" />
   ${otherUrls.length > 0 && otherAddresses(otherUrls)}
 `
@@ -208,6 +222,7 @@ const otherAddresses = (urls) => html`
 export function CreateKey({ onClose }) {
   const [createdKey, set] = useState(/** @type {(Key & { secret: string }) | undefined} */ (undefined))
   const { s3, webdav } = useLive((/** @type {{ status?: object }} */ live) => live.status) ?? {}
+  const hasFolders = useCan()('folder/ls')
   const create = async (/** @type {KeyRequest} */ request) => set(await ask('key/create', request))
 
   if (!createdKey)
@@ -228,11 +243,11 @@ export function CreateKey({ onClose }) {
   return html`
     <${Dialog} title=${createdKey.name} onClose=${onClose}>
       <p class="banner care pairing-note">Copy the secret now. It is not shown again.</p>
-      ${copyableValue('ID', createdKey.id, 'S3 access key ID, and WebDAV user name')}
-      ${copyableValue('Secret', createdKey.secret, 'S3 secret key, WebDAV password, and bearer token')}
+      ${copyableValue('ID', createdKey.id, hasFolders && 'S3 access key ID, and WebDAV user name')}
+      ${copyableValue('Secret', createdKey.secret, hasFolders ? 'S3 secret key, WebDAV password, and bearer token' : 'Bearer token')}
       ${copyableValue('S3 address', s3, hostHint(s3))}
       ${copyableValue('WebDAV address', webdav, hostHint(webdav))}
-      ${!s3 && !webdav && html`<p class="quiet">S3 and WebDAV are off. Give them an address in <a href=${to('settings')}>Settings</a>, and restart potluck.</p>`}
+      ${hasFolders && !s3 && !webdav && html`<p class="quiet">S3 and WebDAV are off. Give them an address in <a href=${to('settings')}>Settings</a>, and restart potluck.</p>`}
       <button class="main" onClick=${onClose}>Done</button>
     <//>
   `

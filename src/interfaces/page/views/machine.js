@@ -3,6 +3,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { problemHeadline } from '../headlines.js'
+import { useCan } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Advice, useViewer } from '../parts/headline.js'
@@ -23,6 +24,7 @@ export function Machine({ member, problems, isLost, onClose }) {
     ask('peers').then(setConnections, sayWrong)
   }, [])
   const viewer = useViewer()
+  const can = useCan()
 
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
   if (way) return html`<${RemovalDialog} ...${removals[way](member)} onClose=${onClose} />`
@@ -35,7 +37,7 @@ export function Machine({ member, problems, isLost, onClose }) {
       ${member.trouble && html`<p class="banner care">${sentence(member.trouble)}</p>`}
       ${!member.trouble && headlines.map(problemBanner)}
       ${details(member, connections)}
-      ${buttons(member, viewer.isAdmin, choose)}
+      ${buttons(member, can, choose)}
       <${AdminOnly} action="change roles or remove machines" />
     <//>
   `
@@ -62,20 +64,20 @@ function details(member, connections) {
 }
 
 /** `choose` replaces this dialog by the one for 'role', or for a key of `removals`. */
-function buttons(member, isAdmin, choose) {
+function buttons(member, can, choose) {
   const forThisMachine = html`
     <a class="button" href=${to('settings')}>Name, zone and space</a>
     <button onClick=${() => choose('leave')}>Leave the cluster</button>
   `
   const forOtherMachine = html`
-    <button disabled=${!isAdmin} onClick=${() => choose('forget')}>Forget (lost) …</button>
-    <button disabled=${!isAdmin} onClick=${() => choose('exclude')}>Exclude (stolen) …</button>
+    ${can('forget') && html`<button onClick=${() => choose('forget')}>Forget (lost) …</button>`}
+    ${can('rotate') && html`<button onClick=${() => choose('exclude')}>Exclude (stolen) …</button>`}
   `
 
   return html`
     <div class="buttons">
       <a class="button" href=${to('home', 'risk', member.peerId)}>What if it died?</a>
-      <button disabled=${!isAdmin} onClick=${() => choose('role')}>Change role</button>
+      ${can('role') && html`<button onClick=${() => choose('role')}>Change role</button>`}
       ${member.self ? forThisMachine : forOtherMachine}
     </div>
   `

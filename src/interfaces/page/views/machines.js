@@ -2,17 +2,16 @@
 
 import { html } from 'htm/preact'
 import { isUnheard } from '../assurance.js'
-import { useLive, useNow } from '../live.js'
-import { Dialog } from '../parts/dialog.js'
+import { useCan, useLive, useNow } from '../live.js'
 import { Icon } from '../parts/icon.js'
 import { Dot, DotLegend, isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
 import { isMissed, presenceText, seenText } from '../parts/presence.js'
-import { AdminOnly, useRole } from '../parts/roles.js'
+import { AdminOnly } from '../parts/roles.js'
 import { go, to } from '../place.js'
 import { compareNames } from '../words.js'
 import { FriendDialog } from './friend.js'
 import { InviteDialog } from './invite.js'
-import { JoinForm } from './join.js'
+import { JoinDialog } from './join.js'
 import { Machine } from './machine.js'
 
 /** A handler that opens the dialog with this name, or closes the open one if there is no name. */
@@ -23,7 +22,7 @@ function show(...names) {
 /** `chosen`, from the address, is a member's peer ID or the name of a dialog. `way` may be `forget`. */
 export function Machines({ names: [chosen, way] }) {
   const members = useLive((live) => live.members)
-  const { isAdmin, role } = useRole()
+  const can = useCan()
   const problems = useLive((live) => live.status?.problems) ?? []
   const now = useNow()
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
@@ -36,23 +35,23 @@ export function Machines({ names: [chosen, way] }) {
     <header class="title">
       <h1>Machines</h1>
       <div class="buttons">
-        <button class="main" disabled=${!isAdmin} onClick=${show('add')}><${Icon} name="plus" />Add a machine</button>
-        <button disabled=${!isAdmin} onClick=${show('friend')}>Invite a friend</button>
+        ${can('invite') && html`<button class="main" onClick=${show('add')}><${Icon} name="plus" />Add a machine</button>`}
+        ${can('invite') && html`<button onClick=${show('friend')}>Invite a friend</button>`}
         <button onClick=${show('join')}>Join a cluster</button>
-        ${role !== 'storage' && html`<a class="button" href=${to('home', 'kits')}>Recovery kits</a>`}
+        ${can('kit/ls') && html`<a class="button" href=${to('home', 'kits')}>Recovery kits</a>`}
       </div>
     </header>
-    <p class="quiet hint">Machines are the computers that run potluck and keep copies. To use a phone, <a href=${to('devices')}>pair it</a>.</p>
+    <p class="quiet hint">Machines are the computers that run potluck and keep copies. ${can('key/ls') && html`To use a phone, <a href=${to('devices')}>pair it</a>.`}</p>
     <ul class="card rows list">
       ${sorted.map((member) => memberRow(member, { members, zones, problems, now }))}
     </ul>
     <${DotLegend} members=${sorted} />
     <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
     ${members.length < 2 && html`<p class="hint">With a second machine your files survive the loss of one of them.</p>`}
-    ${chosen === 'friend' && html`<${FriendDialog} onClose=${show()} />`}
-    ${chosen === 'add' && isAdmin && html`<${InviteDialog} onClose=${show()} />`}
-    ${chosen === 'join' && html`<${Dialog} title="Join a cluster" onClose=${show()}><${JoinForm} isInUse onJoined=${show()} /><//>`}
-    ${chosenMember && html`<${Machine} key=${chosen} member=${chosenMember} isLost=${way === 'forget'} problems=${problems} onClose=${show()} />`}
+    ${chosen === 'friend' && can('invite') && html`<${FriendDialog} onClose=${show()} />`}
+    ${chosen === 'add' && can('invite') && html`<${InviteDialog} onClose=${show()} />`}
+    ${chosen === 'join' && html`<${JoinDialog} onClose=${show()} />`}
+    ${chosenMember && html`<${Machine} key=${chosen} member=${chosenMember} isLost=${way === 'forget' && can('forget')} problems=${problems} onClose=${show()} />`}
   `
 }
 

@@ -4,7 +4,7 @@
 import { html } from 'htm/preact'
 import { isUnheard, safeTitle } from '../assurance.js'
 import { headlinesOf } from '../headlines.js'
-import { useNow } from '../live.js'
+import { useCan, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Advice, useViewer } from '../parts/headline.js'
 import { Icon } from '../parts/icon.js'
@@ -63,6 +63,7 @@ export function Safety(props) {
   const { status, members, folders, isNew } = props
   const now = useNow()
   const viewer = useViewer()
+  const can = useCan()
 
   const mood = moodOf(props)
   const heldBytes = status.replicas?.heldBytes ?? 0
@@ -87,14 +88,14 @@ export function Safety(props) {
         ${offSiteProblem && dismissButton(offSiteProblem.id)}
         ${!isNew && html`<p class="quiet">${machinesText(members, folders, now)}</p>`}
         ${keepsOnlyCopies && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
-        ${!isNew && riskLinks(members)}
+        ${!isNew && can('risk') && riskLinks(members)}
       </div>
     </section>
   `
 }
 
 /** @param {import('../headlines.js').Headline} headline */
-function otherHeadline(headline) {
+export function otherHeadline(headline) {
   return html`<div class="problem"><h2>${headline.title}</h2><${Advice} ...${headline} /></div>`
 }
 

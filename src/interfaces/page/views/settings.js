@@ -2,6 +2,7 @@
 // setting that has no label here is shown by its key.
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { useCan, useIsOpenPeer } from '../live.js'
 import { Act } from '../parts/act.js'
 import { AlertTest } from '../parts/alert-test.js'
 import { Autostart } from '../parts/autostart.js'
@@ -28,6 +29,12 @@ const everydaySettings = {
   ],
 }
 
+/** Where the words differ in the open network. */
+const openPeerSettings = {
+  name: ['Name', 'this page and alerts show this name'],
+  capacity: ['Space for pins', 'the most that the pins of this peer may take, such as 500GB'],
+}
+
 const groups = [
   {
     title: 'Alerts',
@@ -51,7 +58,6 @@ const groups = [
       'repair.sleep': 'Wait for a machine that is often off',
       'repair.rate': 'Speed of fetching copies',
       'repair.concurrency': 'Parallel downloads of copies',
-      priority: 'CPU priority',
     },
   },
   {
@@ -68,16 +74,23 @@ const groups = [
       'relay.rate': 'Speed of relaying for others',
     },
   },
-  { title: 'Troubleshooting', labels: { 'log.level': 'Log level' } },
+  { title: 'Troubleshooting', labels: { 'log.level': 'Log level', priority: 'CPU priority' } },
 ]
+
+const placeholders = { list: 'None', size: '500GB', time: '12h' }
+
+/** For these, 0 means no limit, which the page shows as an empty field. */
+const rateLimits = ['limit.upload', 'limit.download', 'repair.rate', 'relay.rate']
 
 /**
  * Loads the settings. Returns their `keys` and the function `row`, which renders one setting; undefined while loading.
  */
 function useSettings(onEdit) {
-  const [settings, receiver] = useNewest()
+  const [allSettings, receiver] = useNewest()
   const reload = () => ask('settings').then(receiver(), sayWrong)
-  useEffect(() => void reload(), [])
+  // Other settings apply after a join.
+  useEffect(() => void reload(), [useCan()])
+  const settings = allSettings?.filter(({ unused }) => !unused)
 
   const row = (key, label, explain) => {
     const setting = settings.find((candidate) => candidate.key === key)
@@ -98,17 +111,21 @@ export function AlertAddress({ onEdit }) {
 
 export function Settings() {
   const { keys, row } = useSettings() ?? {}
+  const can = useCan()
+  const everyday = { ...everydaySettings, ...(useIsOpenPeer() && openPeerSettings) }
   if (!keys) return html`<p class="quiet" role="status">Loading the settings …</p>`
 
   const others = keys.filter((key) => !everydaySettings[key] && !groups.some(({ labels }) => labels[key]))
   const advancedGroup = { title: 'Advanced', labels: Object.fromEntries(others.map((key) => [key, key])) }
+  const usedGroups = [...groups, advancedGroup].filter(({ labels }) => keys.some((key) => labels[key]))
+  const keysLink = html`<a class="button" href=${to('devices')}>${can('folder/ls') ? 'Phones and access keys' : 'Access keys'}</a>`
 
   return html`
-    <header class="title"><h1>Settings</h1><a class="button" href=${to('devices')}>Phones and access keys</a></header>
+    <header class="title"><h1>Settings</h1>${can('key/ls') && keysLink}</header>
     <div class="stack settings">
       <section class="card" aria-label="This machine">
         <h2>This machine</h2>
-        ${Object.entries(everydaySettings).map(([key, words]) => row(key, ...words))}
+        ${Object.entries(everyday).map(([key, words]) => row(key, ...words))}
         <${AlertTest} />
       </section>
       <section class="card" aria-label="Start at login"><h2>Start at login</h2><${Autostart} /></section>
@@ -116,7 +133,7 @@ export function Settings() {
       <details class="extras">
         <summary>All other settings</summary>
         <div class="stack">
-          ${[...groups, advancedGroup].map(
+          ${usedGroups.map(
             ({ title, labels }) => html`
               <section key=${title} class="card" aria-label=${title}>
                 <h2>${title}</h2>
@@ -131,7 +148,9 @@ export function Settings() {
 
 /** `next` is a saved value that applies after a restart. `atOnce` is true if a change needs no restart. */
 function Setting({ name, label, explain, value, next, kind, choices, atOnce, onSet, onEdit }) {
-  const saved = next ?? value
+  const isLimit = rateLimits.includes(name)
+  const stored = next ?? value
+  const saved = isLimit && stored === '0B' ? '' : stored
   // `draft` is undefined until the user types, so that the input follows the saved value.
   const [draft, setTyped] = useState()
   const typed = draft ?? saved
@@ -141,8 +160,15 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
   // The choice that the peer saves only with a confirmation.
   const [unconfirmed, setUnconfirmed] = useState()
 
+  // Why a menu or switch was refused. Setting it also draws the saved value again.
+  const [refusal, setRefusal] = useState()
+
   const save = async (given, options) => {
-    await ask('config', { key: name, value: given, ...options })
+    setRefusal(undefined)
+    const isNoLimit = isLimit && given.trim() === ''
+    await ask('config', { key: name, value: isNoLimit ? '0' : given, ...options }).catch((error) => {
+      throw Object.assign(error, { message: error.message.replace(`config: '${name}'`, `“${label}”`) })
+    })
     setUnconfirmed(undefined)
     say(atOnce ? `${label}: saved` : `${label}: saved; it takes effect when potluck restarts`)
 
@@ -152,7 +178,7 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
   }
 
   const choose = (given) =>
-    save(given).catch((error) => (error.code === 'CONFIRMATION_NEEDED' ? setUnconfirmed(given) : sayWrong(error)))
+    save(given).catch((error) => (error.code === 'CONFIRMATION_NEEDED' ? setUnconfirmed(given) : setRefusal(error)))
 
   const id = `set-${name}`
   const needsButton = isEdited && kind !== 'flag' && kind !== 'choice'
@@ -165,8 +191,9 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
         ${next !== undefined && html`<p class="quiet"><span class="state busy">Applies after a restart</span></p>`}
       </div>
       <div class="input">
-        <${Input} id=${id} kind=${kind} choices=${choices} value=${unconfirmed ?? typed} onType=${setTyped} onChoose=${choose} />
-        ${needsButton && html`<${Act} class="main" run=${() => save(typed)}>Save<//>`}
+        <${Input} id=${id} isLimit=${isLimit} kind=${kind} choices=${choices} value=${unconfirmed ?? typed} onType=${setTyped} onChoose=${choose} />
+        ${needsButton && html`<${Act} key=${typed} class="main" run=${() => save(typed)}>Save<//>`}
+        ${refusal && html`<p class="wrong" role="alert">${sentence(refusal.message)}</p>`}
       </div>
     </form>
     ${unconfirmed && html`<${ConfirmOpen} run=${() => save(unconfirmed, { yes: true })} onClose=${() => setUnconfirmed(undefined)} />`}
@@ -180,7 +207,7 @@ const ConfirmOpen = ({ run, onClose }) => html`
   <//>`
 
 /** Switches and menus save at once through `onChoose`. Typed text is saved only with the Save button. */
-function Input({ id, kind, choices, value, onType, onChoose }) {
+function Input({ id, isLimit, kind, choices, value, onType, onChoose }) {
   const common = { id, 'aria-describedby': `${id}-why` }
 
   if (kind === 'flag') {
@@ -194,7 +221,7 @@ function Input({ id, kind, choices, value, onType, onChoose }) {
         ${choices.map((choice) => html`<option value=${choice}>${choiceLabel(id, choice)}</option>`)}
       </select>`
 
-  const hint = placeholderOf(id, kind)
+  const hint = isLimit ? 'No limit' : placeholders[kind]
   const mode = kind === 'number' ? 'numeric' : 'text'
   const onInput = (event) => onType(event.target.value)
   return html`<input ...${common} type="text" inputmode=${mode} spellcheck="false" placeholder=${hint} value=${value} onInput=${onInput} />`
@@ -203,9 +230,4 @@ function Input({ id, kind, choices, value, onType, onChoose }) {
 function choiceLabel(id, choice) {
   const presence = id === 'set-presence' ? presenceChoices.find(({ value }) => value === choice) : undefined
   return presence?.label || choice || 'Not set'
-}
-
-function placeholderOf(id, kind) {
-  if (id.startsWith('set-limit.')) return '2MB'
-  return { list: 'None', size: '500GB', time: '12h' }[kind] ?? ''
 }

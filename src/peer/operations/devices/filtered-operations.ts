@@ -34,7 +34,7 @@ async function* usable({ peer, grant, signal }: Access): AsyncGenerator<Usable> 
     (folderRules[path]?.use === 'write' && !grant.isReadOnly)
 
   const { operations } = await peer.overview.usable({ signal })
-  yield { operations: operations.filter(isAllowed), isOpen: false }
+  yield { operations: operations.filter(isAllowed), isOpen: false, isHub: false }
 }
 
 async function* list({ peer, grant, signal }: Access, { partial }: Args): AsyncGenerator<ListedFolder> {

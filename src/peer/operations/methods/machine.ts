@@ -35,6 +35,11 @@ export function machineMethods(deps: Deps, peer: () => Peer): MachineMethods {
     },
 
     async ui(options = {}) {
+      if (options.cancel !== undefined) {
+        await devices.cancelPairing(options.cancel)
+        return { url: options.cancel }
+      }
+
       if (wantsPairing(options)) return await devices.pair(options)
       return { url: page.link() }
     },

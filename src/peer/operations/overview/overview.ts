@@ -17,7 +17,7 @@ import { readSettings } from '../../home/config.ts'
 import { withDiskDefaults } from '../../home/config-disks.ts'
 import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
-import { isInOpenNetwork, leftMachines } from '../../node/membership.ts'
+import { kindOfPeer, leftMachines } from '../../node/membership.ts'
 import { listActivity } from './activity-list.ts'
 import { contentPage } from './content-page.ts'
 import { FirstRun } from './first-run.ts'
@@ -26,7 +26,7 @@ import { MachineLog } from './machine-log.ts'
 import type { OverviewDeps } from './overview-deps.ts'
 import { wordMatcher } from './search.ts'
 import { searchAll } from './search-all.ts'
-import { describeSettings } from './settings.ts'
+import { describeSettings, hasEffect } from './settings.ts'
 
 export class Overview implements PeerOverview, Worker {
   readonly name = 'overview'
@@ -92,7 +92,7 @@ export class Overview implements PeerOverview, Worker {
   usable: PeerOverview['usable'] = (options = {}) =>
     this.#deps.operations.run(options, async () => {
       const online = this.#deps.needOnline()
-      return { operations: usableOperations(online), isOpen: isInOpenNetwork(online.components) }
+      return { operations: usableOperations(online), ...kindOfPeer(online.components) }
     })
 
   activity: PeerOverview['activity'] = ({ most = 100, verbose = false, ...options } = {}) =>
@@ -121,12 +121,17 @@ export class Overview implements PeerOverview, Worker {
   space: PeerOverview['space'] = (options = {}) => this.#deps.operations.stream(options, () => this.#spaceHistory())
 
   settings: PeerOverview['settings'] = (options = {}) => {
-    const { home, store, config, fromEnvironment, operations } = this.#deps
+    const { home, store, config, fromEnvironment, operations, online } = this.#deps
 
     return operations.stream(options, async function* () {
       const inForce = config()
       const stored = withDiskDefaults(await readSettings(home), store.disks)
-      yield* describeSettings(inForce, stored, fromEnvironment)
+      const components = online()?.components
+
+      for (const setting of describeSettings(inForce, stored, fromEnvironment)) {
+        const isUnused = components && !hasEffect(setting.key, kindOfPeer(components))
+        yield isUnused ? { ...setting, unused: true } : setting
+      }
     })
   }
 

@@ -1,8 +1,26 @@
 // Describes each setting for a form: its current value, its allowed values, and whether a change needs a restart.
-import type { SettingInfo } from '../../../api/overview.ts'
+import type { SettingInfo, Usable } from '../../../api/overview.ts'
 import { exactSize, exactTime } from '../../../core/units.ts'
 import { type Config, type ConfigKey, configKeys, mergeConfig, showSetting } from '../../home/config.ts'
 import { variableOf } from '../../home/config-environment.ts'
+
+/** The settings of folders, copies and published content. A name that ends with a dot stands for a whole group. */
+const forMembers = [
+  ...['s3', 's3.', 'webdav', 'devices', 'devices.', 'cache.size', 'lock.', 'offsite.'],
+  ...['copies', 'zone', 'presence', 'repair.', 'alerts.after', 'cluster.'],
+  ...['public.listen', 'public.bootstrap', 'public.announce'],
+]
+const forPrivateNetworks = ['rendezvous', 'pins.origins']
+const forOpenNetwork = ['relay.peers']
+
+/** Whether a setting does anything on this kind of peer. */
+export function hasEffect(key: string, { isOpen, isHub }: Omit<Usable, 'operations'>): boolean {
+  const isIn = (names: string[]): boolean =>
+    names.some((name) => (name.endsWith('.') ? key.startsWith(name) : key === name))
+
+  if (isIn(forMembers)) return !isOpen && !isHub
+  return !isIn(isOpen ? forPrivateNetworks : forOpenNetwork)
+}
 
 /** `file` is what config.json holds. */
 export function* describeSettings(

@@ -185,6 +185,7 @@ const rows: Record<string, Row> = {
   'overview.content': ['members', () => []],
   'overview.search': ['members', () => ['a']],
   'overview.space': ['all'],
+  'overview.usable': ['all'],
   'overview.settings': ['all'],
   'overview.risk': ['all'],
   'overview.setup': ['all'],
