@@ -10,8 +10,10 @@
 import { type Change, newestFirst } from '../map/changes.ts'
 import { machineOf } from '../map/entries.ts'
 import { historyOf } from '../map/history.ts'
+import { lineageOf } from '../map/lineage.ts'
 import { isLongName } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
+import { rowsAt } from '../map/paths.ts'
 import type { Directory, Entry, State } from '../map/types.ts'
 import { placeOfKey } from '../objects/key-place.ts'
 import { keyOfPath, pathOfKey } from '../objects/keys.ts'
@@ -127,6 +129,19 @@ export async function historyWithBucket(
   }
 
   return newestFirst([...fromMap, ...fromBucket]).slice(0, query.most)
+}
+
+/**
+ * The entries behind the versions that `historyWithBucket` lists for a file, some of them twice. Those under its
+ * present name come first, because the others need a search.
+ */
+export async function* entriesInHistory(nodes: Nodes, state: State, names: readonly string[]): AsyncGenerator<Entry> {
+  if (names.length === 0) return
+  const path = names.join('/')
+
+  for (const [, row] of await rowsAt(nodes, state.top, [path])) yield* [...row.live, ...row.past]
+  for (const { row } of await lineageOf(nodes, state.top, path)) yield* row.past
+  for await (const { entry } of periodsIn(nodes, state.top, await keyDirectoryOf(nodes, state, names))) yield entry
 }
 
 /** The directory of the bucket tree that holds the versions of the file at `names`. */

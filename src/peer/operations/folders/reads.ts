@@ -1,13 +1,15 @@
-// Reads a folder's content by path. A CID only selects among the versions of that path, so a client with access to one
-// folder cannot use it to read another. A lookup reads a few map nodes per path level, however large the directories.
+// Reads a folder's content by path. A CID only selects among the versions of that file, so a client with access to one
+// folder cannot use it to read another. A lookup reads a few map nodes per path level, however large the directories;
+// only a version from before a rename takes a search.
 import type { CID } from 'multiformats/cid'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { zipOf } from '../../../content/files/read/zip.ts'
+import { entriesInHistory } from '../../../folders/bucket/past.ts'
 import { FoldersError } from '../../../folders/errors.ts'
-import type { Directory, Row } from '../../../folders/map/types.ts'
+import type { Directory } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Item } from '../../../folders/types.ts'
@@ -127,18 +129,11 @@ async function versionOf(folder: OpenFolder, names: string[], cid: string): Prom
   const current = await currentOf(folder, names)
   if (current && matches(cidOf(current))) return current
 
-  // Walk down to the path's row, which has all its versions: the current ones in `live`, and earlier ones in `past`.
   const { nodes, state } = folder.state
-  let row: Row | undefined
-  let directory = state.top
-  for (const name of names) {
-    row = await nodes.row(directory?.names, name)
-    directory = row?.below
+  for await (const { item } of entriesInHistory(nodes, state, names)) {
+    if (item.type !== 'folder' && matches(item.cid)) return { item, below: undefined }
   }
-  if (!row) return undefined
-
-  const entry = [...row.live, ...row.past].find(({ item }) => item.type !== 'folder' && matches(item.cid))
-  return entry && { item: entry.item, below: undefined }
+  return undefined
 }
 
 function cidOf({ item, below }: Found): CID | undefined {
