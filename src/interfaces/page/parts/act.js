@@ -1,14 +1,15 @@
 // A button for an asynchronous action. It is disabled and marked as busy while the action runs, and shows the error
-// beside itself if the action fails.
+// beside itself if the action fails. If the button is gone by then, the error becomes a notice.
 import { html } from 'htm/preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { sentence } from '../words.js'
+import { sayFailure } from './notice.js'
 
 /** `run` may return a promise. Other properties are passed to the button. */
 export function Act({ run, children, ...rest }) {
   const [state, setState] = useState({})
   const isMounted = useRef(true)
-  useEffect(() => {
+  useLayoutEffect(() => {
     return () => {
       isMounted.current = false
     }
@@ -18,11 +19,13 @@ export function Act({ run, children, ...rest }) {
     event.preventDefault()
     setState({ isBusy: true })
 
-    const failure = await Promise.resolve(run()).then(
-      () => undefined,
-      (error) => error,
-    )
-    if (isMounted.current) setState({ failure })
+    try {
+      await run()
+      setState({})
+    } catch (failure) {
+      if (isMounted.current) setState({ failure })
+      else sayFailure(failure)
+    }
   }
 
   return html`

@@ -12,7 +12,7 @@ export function Copy({ text, what }) {
     // Select the text for the `execCommand` fallback: behind a proxy without TLS, browsers have no clipboard API.
     input.current.select()
     if (navigator.clipboard) await navigator.clipboard.writeText(text)
-    else if (!document.execCommand('copy')) return
+    else if (!document.execCommand('copy')) throw new Error('the browser does not allow that; copy the text by hand')
     say(`${what} copied`)
   }
   return html`

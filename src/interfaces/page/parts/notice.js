@@ -1,5 +1,6 @@
 // Toast notifications at the edge of the page, for results that the user might not otherwise see. They disappear
-// automatically, except for errors, which stay until they are dismissed or displaced by newer notices.
+// automatically, except for errors, which stay until they are dismissed or displaced by newer notices. A failure that
+// no view handles is shown here too, so that no action fails silently.
 import { html } from 'htm/preact'
 import { useLayoutEffect, useState } from 'preact/hooks'
 import { after } from '../clock.js'
@@ -23,7 +24,7 @@ const dismiss = (id) => setNotices(notices.filter((notice) => notice.id !== id))
 
 function dismissAndRun(id, action) {
   dismiss(id)
-  action.run()
+  Promise.resolve(action.run()).catch(sayFailure)
 }
 
 /** Shows a notice. `action` is an optional button `{ text, run }`, such as Undo. */
@@ -34,16 +35,26 @@ export function say(text, { action } = {}) {
 }
 
 /** Shows an error. It replaces a notice with the same text, since several requests may fail for one reason. */
-export function sayWrong({ message: text }) {
+export function sayWrong({ message: text }, { action } = {}) {
   const id = ++lastId
   const others = notices.filter((notice) => notice.text !== text)
-  setNotices([...others, { id, text, isWrong: true }].slice(-shownMost))
+  setNotices([...others, { id, text, action, isWrong: true }].slice(-shownMost))
+}
+
+/** Shows a failure, unless the page itself has cancelled the request. */
+export function sayFailure(failure) {
+  if (failure?.name !== 'AbortError') sayWrong({ message: failure?.message ?? String(failure) })
 }
 
 export function Notices() {
   const [shown, show] = useState(notices)
   useLayoutEffect(() => {
     renderNotices = show
+    show(notices)
+
+    const onUnhandled = ({ reason }) => sayFailure(reason)
+    addEventListener('unhandledrejection', onUnhandled)
+    return () => removeEventListener('unhandledrejection', onUnhandled)
   }, [])
 
   return html`

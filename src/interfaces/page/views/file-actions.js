@@ -1,11 +1,11 @@
 // Renaming, moving and deleting the entries of a directory, with the dialogs that ask first or report what failed.
 import { html } from 'htm/preact'
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { runBatch } from '../batch.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { NameDialog } from '../parts/name-dialog.js'
-import { say } from '../parts/notice.js'
+import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { counted, sentence } from '../words.js'
 import { DirectoryPicker, NewDirectory } from './directory-picker.js'
@@ -14,7 +14,7 @@ import { DirectoryPicker, NewDirectory } from './directory-picker.js'
 /** @typedef {{ text: string, run: () => Promise<void> }} Remedy */
 /** @typedef {ReturnType<typeof useFileActions>} FileActions */
 /** @typedef {{ name: string, path: string[], keepMs: number | undefined, onDone: () => Promise<void> }} Place */
-/** @typedef {Place & { show: (dialog: unknown) => void, close: () => void }} Context A directory, with its dialog. */
+/** @typedef {Place & { show: (dialog: unknown) => void, close: () => void, isOpen: { current: boolean } }} Context A directory, with its dialog. */
 
 const listedMost = 100
 
@@ -22,6 +22,8 @@ const lastName = (/** @type {string} */ path) => path.slice(path.lastIndexOf('/'
 const describePaths = (/** @type {string[]} */ paths) =>
   paths.length === 1 ? lastName(paths[0] ?? '') : counted(paths.length, 'item')
 const wasOrWere = (/** @type {string[]} */ paths) => `${describePaths(paths)} ${paths.length === 1 ? 'was' : 'were'}`
+/** @type {(failed: BatchResult['failed'], verb: string) => string} */
+const failedText = (failed, verb) => `${wasOrWere(failed.map(({ file }) => file))} not ${verb}`
 
 /**
  * The actions take entry names. The caller must render the returned `dialog`. `onDone` is awaited after each change.
@@ -30,7 +32,15 @@ const wasOrWere = (/** @type {string[]} */ paths) => `${describePaths(paths)} ${
 export function useFileActions(place) {
   const [dialog, show] = useState(/** @type {unknown} */ (undefined))
   const close = () => show(undefined)
-  const context = { ...place, show, close }
+  // An action, or its Undo, can end after the user has left the directory.
+  const isOpen = useRef(true)
+  useLayoutEffect(() => {
+    return () => {
+      isOpen.current = false
+    }
+  }, [])
+
+  const context = { ...place, show, close, isOpen }
   const { name, path, onDone } = place
 
   return {
@@ -71,7 +81,8 @@ async function remove(context, names, onRemoved) {
 
   const undo = async () => {
     const restored = await runBatch('folder/undelete', { name, sinceMs: result.atMs }, result.done)
-    await report(context, restored, 'restored')
+    const mayRetry = restored.done.length === 0 && restored.failed.every(({ code }) => code === undefined)
+    await report(context, restored, 'restored', mayRetry ? { text: 'Try again', run: undo } : undefined)
   }
   const canUndo = result.done.length > 0 && keepMs !== 0
   await report(context, result, 'deleted', canUndo ? { text: 'Undo', run: undo } : undefined)
@@ -111,12 +122,18 @@ function askForName(context, entry, onRenamed) {
 }
 
 /**
- * Reports success in a notice, and failures in a dialog. Both offer the `remedy` as a button.
+ * Reports success in a notice, and failures in a dialog while the directory is open. Each offers the `remedy` as a button.
  * @type {(context: Context, result: BatchResult, verb: string, remedy?: Remedy) => Promise<void>}
  */
-async function report({ onDone, show, close }, result, verb, remedy) {
+async function report({ onDone, show, close, isOpen }, result, verb, remedy) {
   await onDone()
-  if (result.failed.length > 0) {
+
+  const [failure] = result.failed
+  if (failure && !isOpen.current) {
+    sayWrong({ message: `${failedText(result.failed, verb)}: ${failure.message}` }, { action: remedy })
+    return
+  }
+  if (failure) {
     show(html`<${Report} ...${result} verb=${verb} remedy=${remedy} onClose=${close} />`)
     return
   }
@@ -131,7 +148,7 @@ function Report({ done, failed, verb, remedy, onClose }) {
   const commonMessage = failed.every(({ message }) => message === firstMessage) ? firstMessage : undefined
 
   return html`
-    <${Dialog} title=${`${wasOrWere(failed.map(({ file }) => file))} not ${verb}`} onClose=${onClose}>
+    <${Dialog} title=${failedText(failed, verb)} onClose=${onClose}>
       ${commonMessage && html`<p class="wrong file-report">${sentence(commonMessage)}</p>`}
       ${
         failed.length > 1 &&
