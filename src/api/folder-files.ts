@@ -183,6 +183,7 @@ export const fileOperations = {
     positional: positional<[path?: string]>({
       path: optional(text('the directory to list; default: the user directory (`~`)')),
     }),
+    options: { create: optional(flag('create the directory if it is missing; its parent must exist')) },
     result: object({
       path: text(),
       above: nullable(text(), 'parent directory; null at the root'),

@@ -4,7 +4,9 @@ import { html } from 'htm/preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { ask } from '../peer.js'
 import { sentence } from '../words.js'
+import { Act } from './act.js'
 import { Icon } from './icon.js'
+import { NameDialog } from './name-dialog.js'
 
 /** @typedef {{ path: string, above: string | null, folders: { name: string, path: string, folder?: string }[] }} Place */
 
@@ -17,9 +19,11 @@ export const lastName = (path) => path.split(/[/\\]/).findLast(Boolean) ?? path
  * @param {{ needsChoice?: boolean, onChange: (path: string | undefined) => void }} props
  */
 export function DirectoryPicker({ needsChoice, onChange }) {
-  const { place, typed, failure, open, onType } = useBrowsing(needsChoice, onChange)
+  const { place, typed, failure, open, create, onType } = useBrowsing(needsChoice, onChange)
+  const [isNaming, setNaming] = useState(false)
 
   const openParent = () => open(place?.above ?? undefined)
+  const createInside = (/** @type {string} */ name) => create(`${place?.path}/${name}`)
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault()
     if (typed !== '') open(typed)
@@ -44,13 +48,18 @@ export function DirectoryPicker({ needsChoice, onChange }) {
         </button>
         <input type="text" aria-label="Directory" spellcheck="false" autocapitalize="off" value=${typed} onInput=${onType} />
         ${place && typed !== place.path && html`<button>Go</button>`}
+        <button type="button" class="bare" aria-label="New directory" title="New directory" disabled=${!place} onClick=${() => setNaming(true)}>
+          <${Icon} name="newFolder" />
+        </button>
       </form>
-      ${failure && html`<p class="wrong" role="alert">${sentence(failure)}</p>`}
+      ${failure && html`<p class="wrong" role="alert">${sentence(failure.message)}</p>`}
+      ${failure?.code === 'NOT_FOUND_PATH' && html`<${Act} type="button" run=${() => create(typed)}>Create this directory<//>`}
       <ul class="rows choice" aria-label="Subdirectories">
         ${place?.folders.length === 0 && html`<li><div class="quiet">No subdirectories</div></li>`}
         ${place?.folders.map(row)}
       </ul>
     </div>
+    ${isNaming && html`<${NameDialog} title="New directory" action="Create" run=${createInside} onClose=${() => setNaming(false)} />`}
   `
 }
 
@@ -62,10 +71,24 @@ export function DirectoryPicker({ needsChoice, onChange }) {
 function useBrowsing(needsChoice, onChange) {
   const [place, setPlace] = useState(/** @type {Place | undefined} */ (undefined))
   const [typed, setTyped] = useState('')
-  const [failure, setFailure] = useState('')
+  const [failure, setFailure] = useState(/** @type {{ code: string, message: string } | undefined} */ (undefined))
 
   // Counts the user's actions, so that a late answer does not replace what was typed or opened since.
   const actionCount = useRef(0)
+
+  const show = (/** @type {Place} */ found) => {
+    setPlace(found)
+    setTyped(found.path)
+    setFailure(undefined)
+  }
+
+  const create = async (/** @type {string} */ path) => {
+    actionCount.current++
+    /** @type {Place} */
+    const created = await ask('folder/places', { path, create: true })
+    show(created)
+    onChange(created.path)
+  }
 
   const open = (/** @type {string | undefined} */ path) => {
     actionCount.current++
@@ -79,14 +102,12 @@ function useBrowsing(needsChoice, onChange) {
         return
       }
 
-      setPlace(found)
-      setTyped(found.path)
-      setFailure('')
+      show(found)
       const isChosen = path !== undefined
       if (isChosen || !needsChoice) onChange(found.path)
     }
-    ask('folder/places', { path }).then(onFound, (error) => {
-      if (!isLate()) setFailure(error.message)
+    ask('folder/places', { path }, { isLookup: true }).then(onFound, (error) => {
+      if (!isLate()) setFailure(error)
     })
   }
   useLayoutEffect(() => open(undefined), [])
@@ -94,8 +115,9 @@ function useBrowsing(needsChoice, onChange) {
   const onType = (/** @type {{ target: HTMLInputElement }} */ { target: { value } }) => {
     actionCount.current++
     setTyped(value)
+    setFailure(undefined)
     onChange(value === place?.path ? value : undefined)
   }
 
-  return { place, typed, failure, open, onType }
+  return { place, typed, failure, open, create, onType }
 }

@@ -3,7 +3,7 @@
 // directly on disk, so replaced and deleted files remain as versions, and unscanned local changes are not lost.
 
 import { homedir } from 'node:os'
-import { dirname, extname, join } from 'node:path'
+import { dirname, extname, isAbsolute, join } from 'node:path'
 import * as commands from '../../../advice/commands.ts'
 import type { folderOperations } from '../../../api/folders.ts'
 import type { OptionsOf } from '../../../api/operation.ts'
@@ -14,7 +14,7 @@ import { platform } from '../../../base/platform.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { addStream } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
-import { readFolder, realPath } from '../../../content/files/system/disk.ts'
+import { makeFolder, readFolder, realPath } from '../../../content/files/system/disk.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { foldedName, requireEntryName } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../../folders/errors.ts'
@@ -30,6 +30,7 @@ import { planMove, requireDepth, requireParents } from '../../../folders/state/m
 import type { Item } from '../../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
+import { expandPath } from '../../home/local-path.ts'
 import type { Operations } from '../in-flight.ts'
 import { requireChoice, requireTime } from './arguments.ts'
 import { requireReachable, waitForCopies } from './copies.ts'
@@ -85,7 +86,7 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
     delete: (name, file, options = {}) => change(name, options, deletePath(name, file)),
     move: (name, from, to, options = {}) => change(name, options, movePath(name, { from, to }, listings)),
     settle: (name, file, keep, options = {}) => change(name, options, settleConflict(name, file, keep)),
-    places: (path = homedir()) => placesIn(path, needFolders()),
+    places: (path = homedir(), { create } = {}) => placesIn(expandPath(path), needFolders(), { create }),
   }
 }
 
@@ -258,7 +259,14 @@ async function putFile(
 }
 
 /** Lists the subdirectories of a local directory, with the folder name of each one that is shared. */
-async function placesIn(path: string, allFolders: AllFolders): ReturnType<Methods['places']> {
+async function placesIn(
+  path: string,
+  allFolders: AllFolders,
+  { create }: { create: boolean | undefined },
+): ReturnType<Methods['places']> {
+  if (create && !isAbsolute(path)) throw new FilesError('NAME_INVALID', `give the full path of '${path}'`)
+  if (create) await makeFolder(path)
+
   const real = await realPath(path)
   const { entries } = await readFolder(real)
 
