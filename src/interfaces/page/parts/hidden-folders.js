@@ -1,15 +1,10 @@
 // A banner that reports private folders which this machine cannot read, and how to get access. Without the banner the
 // cluster looks empty, and users add the same folder a second time.
 import { html } from 'htm/preact'
-import { useEffect } from 'preact/hooks'
-import { useNow } from '../live.js'
 import { counted } from '../words.js'
 import { useAnswer } from './answer.js'
 
 /** @typedef {import('../../../api/folder-access.ts').HiddenFolder} HiddenFolder */
-
-/** The polling interval. The peer sends no event when access is granted. */
-const pollMs = 5_000
 
 /** @param {HiddenFolder[]} hidden */
 export function accessAdvice(hidden) {
@@ -22,11 +17,7 @@ export function accessAdvice(hidden) {
 
 export function HiddenFolders() {
   /** @type {ReturnType<typeof useAnswer<HiddenFolder[]>>} */
-  const { value: hidden = [], isLoading, reload } = useAnswer('folder/hidden')
-  const now = useNow(pollMs)
-  useEffect(() => {
-    if (!isLoading) reload()
-  }, [now])
+  const { value: hidden = [] } = useAnswer('folder/hidden', {}, { isLive: true })
 
   if (hidden.length === 0) return null
   return html`<p class="banner">

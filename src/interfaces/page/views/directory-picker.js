@@ -2,6 +2,7 @@
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useListing } from '../listing.js'
+import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
@@ -10,6 +11,7 @@ import { ask } from '../peer.js'
 import { sentence } from '../words.js'
 
 /** @typedef {{ name: string, path: string[] }} Place */
+/** @typedef {{ folders?: import('../../../api/folders.ts').FolderInfo[] }} Live */
 
 /** @param {Place & { title: string, moved: string[], onPick: (path: string[]) => Promise<void>, onClose: () => void }} props */
 export function DirectoryPicker({ name, path: start, title, moved, onPick, onClose }) {
@@ -38,7 +40,8 @@ export function DirectoryPicker({ name, path: start, title, moved, onPick, onClo
 
 /** @param {Place & { hidden: Set<string>, enter: (name: string) => void }} props */
 function Subdirectories({ name, path, hidden, enter }) {
-  const { listing, failure, pager } = useListing({ name, path, order: { sort: 'name', descending: false } })
+  const mark = useLive((/** @type {Live} */ live) => live.folders?.find((folder) => folder.name === name)?.cid)
+  const { listing, failure, pager } = useListing({ name, path, order: { sort: 'name', descending: false }, mark })
 
   const { entries = [], total = 0 } = listing ?? {}
   const directories = entries.filter((entry) => entry.type === 'folder' && !hidden.has(entry.name))

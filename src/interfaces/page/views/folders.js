@@ -3,12 +3,11 @@
 
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import { useDevice, useLive } from '../live.js'
+import { useCan, useDevice, useLive } from '../live.js'
 import { FolderState } from '../parts/folder-state.js'
 import { HiddenFolders } from '../parts/hidden-folders.js'
 import { Icon } from '../parts/icon.js'
 import { useOtherFolders } from '../parts/other-folders.js'
-import { useRole } from '../parts/roles.js'
 import { go, to } from '../place.js'
 import { capital, copiesText, counted, sizeText } from '../words.js'
 import { Folder } from './folder.js'
@@ -26,7 +25,7 @@ export function Folders({ names, query }) {
 function AllFolders() {
   const liveFolders = useLive((live) => live.folders)
   const device = useDevice()
-  const { role } = useRole()
+  const can = useCan()
   const elsewhere = useOtherFolders() ?? []
   const kindText = useKindText()
   const [dialog, show] = useState()
@@ -36,7 +35,7 @@ function AllFolders() {
   const openFolders = liveFolders?.filter(({ name, path }) => path || !elsewhere.some((other) => other.name === name))
   if (!openFolders) return html`<p class="quiet" role="status">Loading your folders …</p>`
 
-  const mayAdd = !device && role !== 'storage'
+  const mayAdd = can('folder/share')
   const isEmpty = openFolders.length + elsewhere.length === 0
   const outcomes = { onDone: (name) => go(to('folders', name)), onClose: () => show(undefined) }
   const addButton =
@@ -93,7 +92,7 @@ function otherRow({ name, id, private: isPrivate, hasNamesake }, { kind, mayAdd,
  * A folder with a duplicate name. The private one is usually the original, so only the plain one gets a Remove button.
  */
 function Namesake({ name, id, isPrivate }) {
-  const { isAdmin } = useRole()
+  const can = useCan()
   const [isEnding, setEnding] = useState(false)
   return html`
     <li class="with-action">
@@ -102,7 +101,7 @@ function Namesake({ name, id, isPrivate }) {
         <span class="name">${name}<small>${isPrivate ? 'Private' : 'Not private'} · Duplicate name</small></span>
       </a>
       ${isPrivate && html`<${OpenHere} name=${name} id=${id} />`}
-      ${isAdmin && !isPrivate && html`<button onClick=${() => setEnding(true)}>Remove …</button>`}
+      ${can('folder/rm') && !isPrivate && html`<button onClick=${() => setEnding(true)}>Remove …</button>`}
       ${isEnding && html`<${Ending} name=${`${name} (${id})`} id=${id} way="end" onClose=${() => setEnding(false)} />`}
     </li>
   `
