@@ -360,7 +360,7 @@ export interface FolderDisk extends AsyncDisposable {
   /** Scans everything now. Resolves when all changes made before the call are in the state. */
   scan(options?: Abortable & { rehash?: boolean }): Promise<void>
   /** Resolves when the deletions that have been noticed are in the state. Throws FOLDER_PAUSED. */
-  shareDeletions?(options?: Abortable): Promise<void>
+  shareDeletions?(options?: Abortable & { confirms?: boolean }): Promise<void>
   /** Resolves when every file of the state is on the disk or has failed to get there, or the disk cannot be used. */
   untilWritten?(options?: Abortable): Promise<void>
   /** Why a selected file of the state is not in the directory; undefined if it is. */

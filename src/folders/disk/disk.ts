@@ -305,7 +305,7 @@ export class Disk implements FolderDisk {
     this.#wakePuller()
   }
 
-  async shareDeletions(options: Abortable = {}): Promise<void> {
+  async shareDeletions(options: Abortable & { confirms?: boolean } = {}): Promise<void> {
     const { deletions, clock } = this.#deps
     const signal = this.#untilClosed(options)
 
@@ -317,7 +317,7 @@ export class Disk implements FolderDisk {
       await this.#runPass(signal)
     }
 
-    deletions.confirm()
+    if (options.confirms !== false) deletions.confirm()
   }
 
   async accept({ paths, ...options }: Choice = {}): Promise<number> {

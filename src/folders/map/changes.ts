@@ -16,6 +16,8 @@ export interface Change {
   cid: CID | undefined
   sizeBytes: number
   renamedFrom?: string
+  /** For a deletion since a snapshot: where the file is now, unchanged. */
+  movedTo?: string
   suspect?: true
 }
 

@@ -1,5 +1,6 @@
 // Lists the files that differ between two states of a folder. Directories with the same content are not read.
 import { type Change, changesOf, newestFirst } from '../map/changes.ts'
+import { intactMoves } from '../map/deleted.ts'
 import { compareTexts, isSameContent } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry, Row, Snapshot } from '../map/types.ts'
@@ -80,6 +81,7 @@ export async function changedSinceSnapshot(
   now: Directory | undefined,
 ): Promise<Change[]> {
   const changes: Change[] = []
+  const missing = new Map<string, readonly Entry[]>()
   for await (const files of differingFiles(nodes, { before: top, now })) {
     for (const file of files) {
       const { path } = file
@@ -89,7 +91,14 @@ export async function changedSinceSnapshot(
 
       // The recorded change supplies the details, but `what` is relative to the snapshot.
       changes.push({ ...fallback, ...recorded, what })
+      if (what === 'deleted') missing.set(path, file.gone)
     }
+  }
+
+  const moves = await intactMoves({ nodes, top: now }, missing)
+  for (const change of changes) {
+    const movedTo = moves.get(change.path)
+    if (movedTo !== undefined) change.movedTo = movedTo
   }
 
   return changes.sort((a, b) => compareTexts(a.path, b.path))

@@ -94,14 +94,16 @@ async function flushMounts({ mounts, clock }: BarrierDeps, options: BarrierOptio
 
 /**
  * Commits pending deletions, for commands that may run right after an `rm -r`. Gives up silently if files are still
- * being deleted, or the directory is missing.
+ * being deleted, or the directory is missing. A query that is polled must set `confirms` to false, or the deletions
+ * could never be taken back when the whole directory turns out to vanish.
  */
 export async function commitPendingDeletions(
   clock: Clock,
   folder: OpenFolder | undefined,
   signal: AbortSignal | undefined,
+  { confirms = true } = {},
 ): Promise<void> {
-  const share = async (signal: AbortSignal): Promise<void> => await folder?.disk.shareDeletions?.({ signal })
+  const share = async (signal: AbortSignal): Promise<void> => await folder?.disk.shareDeletions?.({ signal, confirms })
 
   const timeoutMs = 2 * settleLimits.pauseMostMs
   const sharing = withDeadline(clock, timeoutMs, 'the deletion', share, { signal })

@@ -1,41 +1,71 @@
 // The deleted files of a folder, newest first. They can be restored for as long as the folder keeps versions.
 import { html } from 'htm/preact'
-import { useEffect } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import { runBatch } from '../batch.js'
-import { useLive, useNow } from '../live.js'
+import { useNow } from '../live.js'
 import { Act } from '../parts/act.js'
+import { useAnswer } from '../parts/answer.js'
 import { Icon } from '../parts/icon.js'
-import { useNewest } from '../parts/newest.js'
-import { say, sayWrong } from '../parts/notice.js'
-import { ask } from '../peer.js'
-import { agoText, counted } from '../words.js'
+import { say } from '../parts/notice.js'
+import { agoText, counted, sentence } from '../words.js'
 
-const shownMost = 200
+/** @typedef {import('../../../api/folders.ts').FolderChange} FolderChange */
 
+const pageSize = 200
+/** A longer list gets a search field. */
+const unsearchedMost = 10
+
+const folded = (/** @type {string} */ text) => text.normalize('NFC').toLowerCase()
+
+/** @param {{ name: string, path: string[], isReadOnly: boolean }} props */
 export function Deleted({ name, path, isReadOnly }) {
-  const now = useNow()
-  const { deleted, restore } = useDeletedFiles(name, path.join('/'))
+  const request = { name, deleted: true, ...(path.length > 0 && { file: path.join('/') }) }
+  /** @type {ReturnType<typeof useAnswer<FolderChange[]>>} */
+  const { value: deleted, error } = useAnswer('folder/versions', request, { isLive: true })
 
-  if (!deleted) return html`<p class="quiet" role="status">Loading the deleted files …</p>`
-  if (deleted.length === 0) return emptyState()
-
-  const restoreAll = html`
-    <p class="more"><${Act} run=${() => restore(deleted)}>Restore all ${counted(deleted.length, 'file')}<//></p>
+  return html`
+    ${error && html`<p class="banner care" role="alert">${sentence(error.message)}</p>`}
+    ${!deleted && !error && html`<p class="quiet" role="status">Loading the deleted files …</p>`}
+    ${deleted?.length === 0 && emptyState()}
+    ${deleted && deleted.length > 0 && html`<${List} name=${name} deleted=${deleted} isReadOnly=${isReadOnly} />`}
   `
-  const row = (file) => html`
+}
+
+/** @param {{ name: string, deleted: FolderChange[], isReadOnly: boolean }} props */
+function List({ name, deleted, isReadOnly }) {
+  const now = useNow()
+  const [words, setWords] = useState('')
+  const [shownCount, setShownCount] = useState(pageSize)
+
+  const found = useMemo(() => {
+    const sought = folded(words.trim())
+    return deleted.filter((file) => folded(file.path).includes(sought))
+  }, [deleted, words])
+  const hiddenCount = found.length - shownCount
+
+  const onInput = (/** @type {{ target: HTMLInputElement }} */ { target }) => setWords(target.value)
+  const search = html`<input type="search" aria-label="Search the deleted files" placeholder="Search" value=${words} onInput=${onInput} />`
+  const restoreAll = html`<${Act} run=${() => restore(name, found)}>Restore all ${counted(found.length, 'file')}<//>`
+  const showMore = html`<button onClick=${() => setShownCount(2 * shownCount)}>Show more of ${counted(hiddenCount, 'other file')}</button>`
+
+  const row = (/** @type {FolderChange} */ file) => html`
     <li key=${file.path}>
       <div>
         <${Icon} name="trash" size=${22} />
-        <span class="name">${file.path}<small>${agoText(file.at, now)}, by ${file.machine}</small></span>
-        ${!isReadOnly && html`<${Act} run=${() => restore([file])}>Restore<//>`}
+        <span class="name">${file.path}<small>${agoText(file.at, now)}${file.machine && `, by ${file.machine}`}</small></span>
+        ${!isReadOnly && html`<${Act} run=${() => restore(name, [file])}>Restore<//>`}
       </div>
     </li>
   `
 
   return html`
-    ${!isReadOnly && deleted.length > 1 && restoreAll}
-    <ul class="card rows list">${deleted.slice(0, shownMost).map(row)}</ul>
-    ${deleted.length > shownMost && html`<p class="quiet">And ${deleted.length - shownMost} more.</p>`}
+    <div class="deleted-toolbar">
+      ${(deleted.length > unsearchedMost || words !== '') && search}
+      ${!isReadOnly && found.length > 1 && restoreAll}
+    </div>
+    ${found.length === 0 && html`<p class="quiet" role="status">No deleted file has that in its path.</p>`}
+    ${found.length > 0 && html`<ul class="card rows list">${found.slice(0, shownCount).map(row)}</ul>`}
+    ${hiddenCount > 0 && html`<p class="more">${showMore}</p>`}
   `
 }
 
@@ -47,45 +77,12 @@ const emptyState = () => html`
   </div>
 `
 
-/** The deleted files below `directory`, undefined while loading. They are loaded again when the folder changes. */
-function useDeletedFiles(name, directory) {
-  const latestChangeTime = useLive(({ folders }) => folders?.find((folder) => folder.name === name)?.changes[0]?.at)
-  const [deleted, receiver, setDeleted] = useNewest()
+/** @type {(name: string, files: FolderChange[]) => Promise<void>} */
+async function restore(name, files) {
+  const paths = files.map((file) => file.path)
+  const { done, failed } = await runBatch('folder/undelete', { name }, paths)
 
-  useEffect(() => {
-    const request = { name, most: 5_000, ...(directory && { file: directory }) }
-    const isHere = (change) => !directory || `${change.path}/`.startsWith(`${directory}/`)
-    ask('folder/versions', request)
-      .then((changes) => currentDeletions(changes.filter(isHere)))
-      .then(receiver(), sayWrong)
-  }, [name, directory, latestChangeTime])
-
-  const restore = async (files) => {
-    const paths = files.map((file) => file.path)
-    const { done, failed } = await runBatch('folder/undelete', { name }, paths)
-
-    const restored = new Set(done)
-    setDeleted((all) => all.filter((file) => !restored.has(file.path)))
-
-    if (done.length === 1) say(`${done[0]} was restored`)
-    if (done.length > 1) say(`${counted(done.length, 'file')} were restored`)
-    if (failed.length > 0) {
-      throw new Error(`${counted(failed.length, 'file')} could not be restored: ${failed[0].message}`)
-    }
-  }
-
-  return { deleted, restore }
-}
-
-/** Returns the deletions that are the latest change of their path. `changes` must be sorted newest first. */
-function currentDeletions(changes) {
-  const seen = new Set()
-  const gone = []
-
-  for (const latest of changes) {
-    if (seen.has(latest.path)) continue
-    seen.add(latest.path)
-    if (latest.change === 'deleted') gone.push(latest)
-  }
-  return gone
+  if (done.length === 1) say(`${done[0]} was restored`)
+  if (done.length > 1) say(`${counted(done.length, 'file')} were restored`)
+  if (failed[0]) throw new Error(`${counted(failed.length, 'file')} could not be restored: ${failed[0].message}`)
 }

@@ -2,8 +2,9 @@
 // mass change (many files deleted or rewritten at once), which offers to restore the snapshot from before that change.
 
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
+import { useCan } from '../live.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Copy } from '../parts/copy.js'
@@ -11,10 +12,11 @@ import { Dialog } from '../parts/dialog.js'
 import { Message } from '../parts/message.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { exactName } from '../parts/other-folders.js'
-import { AdminOnly, useRole } from '../parts/roles.js'
+import { AdminOnly } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { counted, sizeText } from '../words.js'
 
+/** @typedef {import('../../../api/folders.ts').FolderChange} FolderChange */
 /** @typedef {import('../../../api/folders.ts').FolderInfo} FolderInfo */
 /** @typedef {import('../../../api/folder-snapshots.ts').SnapshotInfo} SnapshotInfo */
 /** @typedef {{ View: Function, snapshot: string }} OpenDialog The dialog's component, and its snapshot's label. */
@@ -41,25 +43,20 @@ const onInputOf = (set) => (/** @type {{ target: HTMLInputElement }} */ event) =
 /** @param {{ name: string, folder: FolderInfo | undefined, isReadOnly: boolean }} props */
 export function Snapshots({ name, folder, isReadOnly }) {
   /** @type {ReturnType<typeof useAnswer<SnapshotInfo[]>>} */
-  const { value: snapshots, error, reload } = useAnswer('folder/snapshot/ls', { name })
+  const { value: snapshots, error } = useAnswer('folder/snapshot/ls', { name }, { isLive: true })
   const [label, setLabel] = useState('')
   const [dialog, show] = useState(/** @type {OpenDialog | undefined} */ (undefined))
-  const { isAdmin } = useRole()
-  useEffect(reload, [folder?.snapshots])
+  const can = useCan()
 
   const take = async (/** @type {number | undefined} */ lockMs) => {
     const taken = await ask('folder/snapshot', { name, label: label.trim(), lockMs })
     setLabel('')
-    reload()
     reportTaken(taken)
   }
 
-  const close = () => {
-    show(undefined)
-    reload()
-  }
+  const close = () => show(undefined)
 
-  const rows = snapshots?.toReversed().map((snapshot) => snapshotRow(snapshot, { isReadOnly, isAdmin, show })) ?? []
+  const rows = snapshots?.toReversed().map((snapshot) => snapshotRow(snapshot, { isReadOnly, can, show })) ?? []
 
   return html`
     ${takeForm({ label, setLabel, take, show })}
@@ -104,12 +101,12 @@ function takeForm({ label, setLabel, take, show }) {
 
 /**
  * @param {SnapshotInfo} snapshot
- * @param {{ isReadOnly: boolean, isAdmin: boolean, show: (dialog: OpenDialog) => void }} context
+ * @param {{ isReadOnly: boolean, can: (path: string) => boolean, show: (dialog: OpenDialog) => void }} context
  */
-function snapshotRow({ label, at, files, size, local, lockedUntil }, { isReadOnly, isAdmin, show }) {
+function snapshotRow({ label, at, files, size, local, lockedUntil }, { isReadOnly, can, show }) {
   const compare = () => show({ View: Changes, snapshot: label })
   const remove = () => show({ View: Removal, snapshot: label })
-  const mayRemove = isAdmin || local
+  const mayRemove = can('folder/snapshot/rm') || local
 
   return html`
     <li key=${label}>
@@ -163,9 +160,9 @@ function Schedule({ name, keepMonthly = 0, keepYearly = 0 }) {
 
 /** @param {Chosen} props */
 function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, isReadOnly, onClose }) {
-  /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').FolderChange[]>>} */
+  /** @type {ReturnType<typeof useAnswer<FolderChange[]>>} */
   const { value, error, reload } = useAnswer('folder/diff', { name, snapshot })
-  const changes = value?.filter(({ change }) => !deletedOnly || change === 'deleted')
+  const changes = value?.filter(({ change, movedTo }) => !deletedOnly || (change === 'deleted' && !movedTo))
 
   const restore = async (/** @type {string | undefined} */ file) => {
     const scope = file === undefined ? { affectedOnly } : { file }
@@ -177,15 +174,16 @@ function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, is
   }
 
   const summary = (/** @type {number} */ count) => {
+    if (count === 0 && deletedOnly) return 'No file of this snapshot is missing.'
     if (count === 0) return 'The folder has the same files as this snapshot.'
     const effect = isReadOnly ? '' : restoreEffectText({ deletedOnly, affectedOnly })
     return `${counted(count, 'file')}. ${effect}`
   }
 
-  const row = (/** @type {{ path: string, change: string }} */ { path, change }) => html`
+  const row = (/** @type {FolderChange} */ { path, change, movedTo }) => html`
     <li key=${path}>
-      <span class="name"><bdi>${path}</bdi><small>${change}</small></span>
-      ${!isReadOnly && change !== 'added' && html`<${Act} class="plain" run=${() => restore(path)}>Restore<//>`}
+      <span class="name"><bdi>${path}</bdi><small>${movedTo ? `moved to ${movedTo}` : change}</small></span>
+      ${!isReadOnly && change !== 'added' && !movedTo && html`<${Act} class="plain" run=${() => restore(path)}>Restore<//>`}
     </li>
   `
 
@@ -257,7 +255,7 @@ function Removal({ name, snapshot, onClose }) {
 export function MassChange({ name, change, isReadOnly }) {
   const { snapshot, files, deleted, rewritten, machine, at, deletedOnly, undo, local } = change
   const [dialog, show] = useState(/** @type {{ View: Function } | undefined} */ (undefined))
-  const { isAdmin } = useRole()
+  const can = useCan()
 
   const removedVerb = deletedOnly && rewritten === 0 ? 'deleted' : 'deleted or replaced'
   const verb = deleted === 0 ? 'rewritten' : removedVerb
@@ -271,7 +269,7 @@ export function MassChange({ name, change, isReadOnly }) {
       </div>
       <div class="buttons">
         <button class="main" onClick=${() => show({ View: Changes })}>${isReadOnly ? 'Show the files' : 'Review and undo'} …</button>
-        ${(isAdmin || local) && html`<button onClick=${() => show({ View: Removal })}>Dismiss …</button>`}
+        ${(can('folder/snapshot/rm') || local) && html`<button onClick=${() => show({ View: Removal })}>Dismiss …</button>`}
       </div>
     </section>
     ${dialog && html`<${dialog.View} ...${{ name, snapshot, deletedOnly, affectedOnly: true, isReadOnly }} onClose=${() => show(undefined)} />`}

@@ -27,7 +27,7 @@ export const folderRules: Readonly<Record<string, Rule>> = {
   'folder/read': read('file', 'cid', 'offset', 'length'),
   'folder/thumbnail': read('file', 'cid', 'size'),
   'folder/zip': read('file', 'only'),
-  'folder/versions': read('file', 'most'),
+  'folder/versions': read('file', 'most', 'deleted'),
   'folder/diff': read('sinceMs'),
   'folder/upload/check': write('file', 'cid', 'size'),
   'folder/upload/write': write('file', 'cid', 'size', 'offset', 'content'),

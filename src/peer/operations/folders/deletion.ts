@@ -6,7 +6,8 @@
 
 import { FilesError } from '../../../content/files/errors.ts'
 import { FoldersError } from '../../../folders/errors.ts'
-import { isSameContent, keyOfDot } from '../../../folders/map/entries.ts'
+import { lastDeletedVersions, movedAmong } from '../../../folders/map/deleted.ts'
+import { isSameContent } from '../../../folders/map/entries.ts'
 import type { Nodes } from '../../../folders/map/nodes.ts'
 import type { Put } from '../../../folders/map/put.ts'
 import { isShown, shownIn } from '../../../folders/map/shown.ts'
@@ -65,7 +66,8 @@ export async function planUndelete(
 ): Promise<{ puts: Put[]; remaining: number }> {
   await requireParents(nodes, top, path)
 
-  const deletions = await findDeletions(nodes, top, path)
+  const found = await findDeletions(nodes, top, path)
+  const deletions = sinceMs === undefined ? await withoutMovedOut(nodes, top, path, found) : found
   const absentDeletions = deletions.filter(({ isAbsent }) => isAbsent)
 
   // Deletions that have been undone count only if there are no others.
@@ -78,6 +80,26 @@ export async function planUndelete(
 
   const stillDeleted = absentDeletions.filter((deleted) => !isChosen(deleted) && hasFile(deleted.versions))
   return { puts, remaining: stillDeleted.length }
+}
+
+/** Leaves out what was only renamed or moved out of the directory at `path`, unless that was itself moved. */
+async function withoutMovedOut(
+  nodes: Nodes,
+  top: Directory | undefined,
+  path: Names,
+  deletions: Deletion[],
+): Promise<Deletion[]> {
+  const isNamed = ({ names }: Deletion): boolean => names.length === path.length
+  if (deletions.every(isNamed)) return deletions
+
+  const ended = deletions.flatMap(({ names, versions }) =>
+    versions.map((version) => ({ path: names.join('/'), version })),
+  )
+  const moved = await movedAmong({ nodes, top }, ended)
+  const isMoved = ({ versions }: Deletion): boolean => versions.every((version) => moved.has(version))
+
+  const isItselfMoved = deletions.some((deletion) => isNamed(deletion) && deletion.isAbsent && isMoved(deletion))
+  return isItselfMoved ? deletions : deletions.filter((deletion) => !isMoved(deletion))
 }
 
 function lastDeletionMs(deletions: readonly Deletion[]): number {
@@ -161,16 +183,4 @@ function describeDeletion({ names, row, fileAbove }: Visit, versions: Version[])
 
 function hasFile(entries: readonly Entry[]): boolean {
   return entries.some(({ item }) => item.type !== 'folder')
-}
-
-/** The versions that the most recent deletion of this name removed: several if they were in conflict. */
-function lastDeletedVersions({ live, past }: Row): Version[] {
-  // `by` is the write that ended a version. If that write made another entry of this name, it was not a deletion.
-  const writes = new Set([...live, ...past].map(({ dot }) => keyOfDot(dot)))
-  const isOverwritten = ({ by }: Version) => by && writes.has(keyOfDot(by))
-  const deleted = past.filter((version) => !isOverwritten(version))
-
-  // `past` lists the most recently ended versions first.
-  const latestMs = deleted[0]?.untilMs
-  return deleted.filter(({ untilMs }) => untilMs === latestMs)
 }

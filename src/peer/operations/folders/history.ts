@@ -5,11 +5,13 @@ import { posix } from 'node:path'
 import { option } from '../../../advice/option.ts'
 import type { FolderChange } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
+import { Breaks } from '../../../base/breaks.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { timeOf } from '../../../core/units.ts'
 import { historyWithBucket } from '../../../folders/bucket/past.ts'
 import type { Change } from '../../../folders/map/changes.ts'
+import { deletedFiles } from '../../../folders/map/deleted.ts'
 import { changedSince } from '../../../folders/map/history.ts'
 import { withAncestors } from '../../../folders/map/moved-directories.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
@@ -39,16 +41,21 @@ export function folderHistory(deps: Deps): Pick<PeerFolders, 'versions' | 'diff'
 }
 
 function folderVersions({ clock, operations, needFolders }: Deps): PeerFolders['versions'] {
-  return (name, file, { most = fileLimits.folderVersionsShown, ...options } = {}) =>
+  return (name, file, { most, deleted, ...options } = {}) =>
     operations.stream(options, async function* (signal) {
-      await commitPendingDeletions(clock, needFolders().get(name), signal)
+      requireFlag('deleted', deleted)
+      await commitPendingDeletions(clock, needFolders().get(name), signal, { confirms: !deleted })
       using handle = await needFolders().read(name, signal)
       // If files may be missing from the folder's list, this error is thrown after the versions that are known.
       const incompleteError = await handle.folder.completeness.doubt(signal, pathOf(file))
 
       const { nodes, state } = handle.folder.state
-      const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
-      yield* found.map(changeOf)
+      const names = pathOf(file)
+      const breaks = new Breaks(clock)
+      const found = deleted
+        ? await deletedFiles({ nodes, top: state.top, pause: () => breaks.due({ signal }) }, names)
+        : await historyWithBucket(nodes, state, { most: most ?? fileLimits.folderVersionsShown, names })
+      yield* found.slice(0, most).map(changeOf)
       if (incompleteError) throw incompleteError
     })
 }

@@ -3,10 +3,11 @@
 
 import { FoldersError } from '../../../folders/errors.ts'
 import type { ChangeOptions } from '../../../folders/ignore/protection.ts'
+import { intactMoves } from '../../../folders/map/deleted.ts'
 import { destinationsOf } from '../../../folders/map/renames.ts'
 import type { RestoreOptions } from '../../../folders/map/restore.ts'
 import type { RestoreStep } from '../../../folders/map/restore-types.ts'
-import type { Dot, Version } from '../../../folders/map/types.ts'
+import type { Dot, Entry, Version } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { planUndo } from '../../../folders/snapshots/undo.ts'
@@ -64,7 +65,23 @@ async function optionsForSnapshot(
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${label}' has nothing at '${path}'`)
 
   // `undoPlan` adds the options that limit the restore to the mass change, such as `allows`.
-  return { source, ...undoPlan, deletedOnly, protectsRules, signal }
+  const restoreOptions = { source, ...undoPlan, deletedOnly, protectsRules, signal }
+  return deletedOnly ? await withoutMoved(folder, names, restoreOptions) : restoreOptions
+}
+
+/** Limits a restore from a snapshot, so that it makes no second copy of a file that was only moved. */
+async function withoutMoved({ state }: OpenFolder, names: readonly string[], options: Restoring): Promise<Restoring> {
+  const { allows = () => true } = options
+
+  const returning = new Map<string, readonly Entry[]>()
+  const collect = (step: RestoreStep): boolean => {
+    returning.set(step.path, step.coming)
+    return false
+  }
+  await state.restore(names, 0, { ...options, dryRun: true, allows: collect })
+
+  const moves = await intactMoves({ nodes: state.nodes, top: state.state.top }, returning)
+  return { ...options, allows: (step) => !moves.has(step.path) && allows(step) }
 }
 
 async function optionsForTime(
