@@ -24,6 +24,7 @@ import { Ticket } from './ticket.js'
 export function Links() {
   const { value: links, error, reload } = useAnswer('link/ls', {}, { isLive: true })
   const [openedLink, open] = useState()
+  const can = useCan()
 
   const failure = error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`
   if (!links && !error) return html`<p class="quiet" role="status">Looking for links …</p>`
@@ -44,7 +45,7 @@ export function Links() {
     <${CloseToHome} links=${links} onChange=${reload} />
     ${links?.length === 0 && html`<${Nothing} />`}
     ${links?.length > 0 && html`<ul class="card rows list">${links.map((link) => linkRow(link, open))}</ul>`}
-    <${PublishedList} />
+    ${can('publish/ls') && html`<${PublishedList} />`}
     ${shownLink && html`<${LinkDialog} link=${shownLink} onChange=${reload} onClose=${() => open(undefined)} onEnd=${() => revoke(shownLink)} />`}
   `
 }
