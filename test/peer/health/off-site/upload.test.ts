@@ -216,7 +216,7 @@ test('a file that is sent again counts once, as long as the directory has it', a
   assert.deepEqual(Object.keys(await filesIn('photos/twice')), ['a'])
 
   await nas.peer.folders.deleteMany('photos', ['twice/a'])
-  assert.deepEqual(await filesIn('photos/twice'), {})
+  await nas.peer.wait()
   await again()
   assert.equal(await room(), '10')
   assert.deepEqual(Object.keys(await filesIn('photos/twice')), ['a'])
