@@ -6,6 +6,7 @@ import { snapshotOf } from './interfaces/library/options.ts'
 import type { CreatePeerOptions, Listener, Peer, ServeOptions } from './interfaces/library/types.ts'
 
 export type { AlertsTested, ProblemInfo, ProblemKind } from './api/alerts.ts'
+export type { ContentView, ViewEntry } from './api/browse.ts'
 export type { Joined, MemberInfo, PeerConnection, Rotated } from './api/cluster.ts'
 export type {
   Added,

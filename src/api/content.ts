@@ -157,7 +157,24 @@ const importedRoot = object({
 })
 export type Imported = TypeOf<typeof importedRoot>
 
+const selection = object({
+  files: count('the files that would be added'),
+  hidden: list(text(), 'paths whose last name begins with a dot; what is below them is left out too'),
+  ignored: list(text(), "the same for paths that a .potluckignore ignores, private folders and potluck's own data"),
+  mayBePrivate: flag('the directory of a private folder on this machine has the same `name`'),
+})
+export type Selection = TypeOf<typeof selection>
+
 type Bytes = AsyncIterable<Uint8Array>
+
+const uploadedName = optional(
+  text("the directory's own name, by which private folders and potluck's home directory are recognized in it"),
+)
+const packedFiles = positional<[files: Bytes]>({
+  files: bytes(
+    'for each entry: a varint, that many bytes of JSON with its `path` and the `size` of a file, and its content; ignore files come first',
+  ),
+})
 
 export const contentOperations = {
   /** The source is a path on the peer's machine, or a stream. The content is durable when the call returns. */
@@ -181,6 +198,24 @@ export const contentOperations = {
       preserveMtime: optional(flag('store modification times; changes the CIDs')),
     },
     result: addResult,
+  }),
+  addFiles: operation({
+    path: 'add/files',
+    summary: 'Add the files in the body of the request as one directory, without the hidden and ignored ones',
+    allows: 'write',
+    positional: packedFiles,
+    body: 'files',
+    options: { name: uploadedName, label: pinning.label },
+    result: addResult,
+  }),
+  addFilesPreview: operation({
+    path: 'add/files/preview',
+    summary: 'Say what `add/files` would leave out; only the ignore files need their content',
+    allows: 'write',
+    positional: packedFiles,
+    body: 'files',
+    options: { name: uploadedName },
+    result: selection,
   }),
   get: operation({
     path: 'get',

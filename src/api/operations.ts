@@ -4,6 +4,7 @@
 
 import { alertOperations } from './alerts.ts'
 import { serviceOperations } from './autostart.ts'
+import { browseOperations } from './browse.ts'
 import { clusterOperations } from './cluster.ts'
 import { contentOperations } from './content.ts'
 import { dagOperations } from './dag.ts'
@@ -39,12 +40,13 @@ export const operations = {
   importKubo,
   wait,
   setup,
+  browse: browseOperations,
   dag: dagOperations,
   dir: dirOperations,
   names: needing('records', nameOperations, { except: ['publish', 'resolve'] }),
   ipns: needing('records', ipnsOperations, { except: ['watch'] }),
   deny: needing('records', denyOperations),
-  folders: needing('member', folderOperations, { except: ['hidden', 'locks'] }),
+  folders: needing('member', folderOperations, { except: ['hidden', 'locks', 'places'] }),
   keys: needing('records', keyOperations),
   kits: needing('member', kitOperations),
   links: linkOperations,

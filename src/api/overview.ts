@@ -4,8 +4,9 @@
 import type { PeerId } from '../core/peer.ts'
 import { allowPartial } from './listing.ts'
 import { operation, positional } from './operation.ts'
+import { cause, pin, place } from './pins.ts'
 import { risk } from './risk.ts'
-import { count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
+import { cidText, count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
 
 const happening = object({
   at: text('ISO 8601'),
@@ -53,16 +54,24 @@ const contentRow = object({
   cid: text(),
   label: optional(text()),
   size: nullable(count(), 'bytes of its blocks; for a local pin, what its root declares, or null'),
+  isDirectory: optional(flag('true for a directory whose root is stored on this machine')),
   copies: count('requested copies'),
   held: count('confirmed copies'),
   state: word(['held', 'copying', 'waiting', 'incomplete', 'fetching', 'failed'], 'as in `pin ls`'),
   why: optional(text()),
+  cause: optional(cause),
+  uncounted: optional(flag('some holders have not reported, so `held` is a lower bound')),
+  places: optional(list(place, 'assigned and current holders')),
+  since: optional(text('when it was pinned, ISO 8601')),
+  expires: optional(text('when the pin, or its time in the trash, ends; ISO 8601')),
   public: flag('true if the pin is published, or this peer is in the open network'),
 })
 export type ContentRow = TypeOf<typeof contentRow>
 
 const contentPage = object({
-  pins: list(contentRow),
+  pins: list(contentRow, 'newest first'),
+  total: optional(count('the matching pins of all pages')),
+  unfinished: optional(list(pin, 'the background pins that are still being fetched, or have failed')),
   next: optional(text('the `after` of the next page; absent on the last one')),
   partial: optional(flag('too few members answered, so pins may be missing')),
 })
@@ -135,11 +144,13 @@ export const overviewOperations = {
   }),
   content: operation({
     path: 'content',
-    summary: 'Get one page of the pins, with their copies and whether they are published',
+    summary: 'Get one page of the pins, newest first, with their copies and whether they are published',
     allows: 'read',
     options: {
       words: optional(text('words that must all occur in the label or CID, ignoring case')),
+      cid: optional(cidText('give only the pin of this CID, in either version')),
       after: optional(text('the `next` of the previous page')),
+      removed: optional(flag('list the removed and expired pins that can be restored instead')),
       most: optional(count('maximum number of pins; default: 50', { minimum: 1, maximum: 200 })),
     },
     result: contentPage,

@@ -23,7 +23,7 @@ import {
   word,
 } from './schema.ts'
 
-const place = object({
+export const place = object({
   peerId: text<PeerId>(),
   zone: text(),
   state: word(['held', 'fetching', 'asked', 'full', 'away', 'failing']),
@@ -216,14 +216,14 @@ export const pinOperations = {
   }),
   pinSet: operation({
     path: 'pin/set',
-    summary: 'Change the number of copies of existing pins',
+    summary: 'Change the number of copies of existing pins, or the label of one',
     allows: 'write',
-    needs: 'member',
     positional: positional<[ref?: CidText | CidText[]]>({
       ref: optional(either([cidText(), list(cidText())], 'one or more pins; omit it with `all`')),
     }),
     options: {
-      copies: optional(count('the new number of replicas; required')),
+      copies: optional(count('the new number of replicas; required without `label`, and only for a member')),
+      label: optional(text('the new label of one pin')),
       all: optional(flag('change every pin of the cluster')),
       lower: optional(flag('confirm that pins may get fewer copies; only an admin can lower them')),
     },

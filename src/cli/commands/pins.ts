@@ -113,16 +113,22 @@ const registerSet: Register = (pin) =>
   define(pin, {
     name: 'set',
     args: '[ref...]',
-    summary: 'change the number of copies of existing pins; lowering it asks first, and needs an admin',
+    summary: 'change the label or the number of copies of pins; lowering it asks first, and needs an admin',
     flags: [
       ['--copies <n>', 'the new number of replicas'],
+      ['--label <text>', 'the new label of one pin'],
       ['--all', 'change every pin of the cluster'],
       ['--yes', 'lower the number without asking'],
     ],
-    examples: ['potluck pin set --copies 4 bafy…', 'potluck pin set --copies 2 --all --yes'],
+    examples: [
+      'potluck pin set --copies 4 bafy…',
+      'potluck pin set --copies 2 --all --yes',
+      'potluck pin set --label thesis bafy…',
+    ],
     action: onPeer(async ({ peer, output, signal }, refs, flags) => {
       const { copies } = keepOptions({ copies: flags.copies })
-      const options = { copies, all: flags.all === true, signal }
+      const label = flags.label as string | undefined
+      const options = { copies, label, all: flags.all === true, signal }
 
       const result = await peer.pinSet(refs, { ...options, lower: flags.yes === true }).catch(async (error) => {
         if (codeOf(error) !== 'CONFIRMATION_NEEDED' || !hasTerminal()) throw error
@@ -134,7 +140,9 @@ const registerSet: Register = (pin) =>
 
       for (const changed of result.pins) {
         const change = changed.before === changed.copies ? 'unchanged' : `was ${changed.before}`
-        await output.result(changed, `${changed.cid}  ${counted(changed.copies, 'copy', 'copies')} wanted (${change})`)
+        const labeled = label === undefined ? '' : `, labeled ${oneLine(label)}`
+        const wanted = `${counted(changed.copies, 'copy', 'copies')} wanted (${change})`
+        await output.result(changed, `${changed.cid}  ${wanted}${labeled}`)
       }
       if (result.pins.length === 0) output.say('there are no pins')
       for (const note of result.notes) output.say(note)

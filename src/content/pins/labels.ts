@@ -1,17 +1,31 @@
-// Finds pins by their label. Each member looks the label's fingerprint up in its index of the records, so the cost
-// depends on the matches and not on the number of pins.
+// Changes the labels of pins, and finds pins by them. Each member looks a label's fingerprint up in its index of the
+// records, so the cost depends on the matches and not on the number of pins.
+import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { acceptPartial, type Concluded, Inconclusive, pagesBelow } from '../../core/inconclusive.ts'
 import { pinLimits } from './limits.ts'
 import type { Parts } from './parts.ts'
-import { isTrash, isWanted, type Pin, pinOf, pinPrefix } from './pin.ts'
+import { cutLabel, encodePin, isTrash, isWanted, type Pin, pinOf, pinPrefix, withLabel } from './pin.ts'
+import { recordToChange } from './set-copies.ts'
 import { infoOf } from './status.ts'
 import { fingerprintOfLabel } from './summary.ts'
 
 interface Match {
   key: string
   pin: Pin
+}
+
+/** Adds no request, so the pin's copies and expiry stay, and a concurrent removal wins. */
+export async function setLabel(parts: Parts, cid: CID, name: string, { signal }: Abortable): Promise<boolean> {
+  const { record, pin } = await recordToChange(parts, cid, 'label', { signal })
+  if (!pin || !isWanted(pin)) return false
+
+  // The later label wins a merge. One millisecond more does that, and still says when the content was pinned.
+  const { by, atMs } = pin.label ?? { by: parts.self, atMs: 0 }
+  const relabeled = withLabel(pin, { name: cutLabel(name), by, atMs: atMs + 1 })
+  await parts.records.put(record.key, encodePin(relabeled), { context: record.context, signal })
+  return true
 }
 
 /** See `Pins.findByLabel`. Pins in the trash are returned only if no other pin has the label. */

@@ -31,14 +31,7 @@ export async function setCopies(
   { copies, mayLower, signal }: CopiesOptions,
 ): Promise<number | undefined> {
   const { records, time, rights, self } = parts
-  const { record, pin } = await recordOf(parts, cid, { signal })
-
-  // An outdated value could bring back a removed pin.
-  if (record.stale) {
-    const why = `too few machines answered to change the copies of ${cid}; try again when more are online`
-    throw new PinsError('PINS_UNREACHED', why, { retryable: true })
-  }
-  if (hasUnreadable(record)) throw new PinsError('PIN_INVALID', `this potluck cannot read the pin of ${cid}; update it`)
+  const { record, pin } = await recordToChange(parts, cid, 'copies', { signal })
   if (!pin || !isWanted(pin)) return undefined
 
   const isLower = copies < copiesOf(pin)
@@ -59,6 +52,25 @@ export async function setCopies(
   // A large pin is stored in groups, whose records need the new requests too.
   await alignGroups(parts, final, signal)
   return isWanted(final) ? copiesOf(final) : undefined
+}
+
+/** Reads a pin's record before a part of it is changed. Throws PINS_UNREACHED and PIN_INVALID. */
+export async function recordToChange(
+  parts: Parts,
+  cid: CID,
+  part: 'copies' | 'label',
+  options: Abortable,
+): ReturnType<typeof recordOf> {
+  const { record, pin } = await recordOf(parts, cid, options)
+
+  // An outdated value could bring back a removed pin.
+  if (record.stale) {
+    const why = `too few machines answered to change the ${part} of ${cid}; try again when more are online`
+    throw new PinsError('PINS_UNREACHED', why, { retryable: true })
+  }
+  if (hasUnreadable(record)) throw new PinsError('PIN_INVALID', `this potluck cannot read the pin of ${cid}; update it`)
+
+  return { record, pin }
 }
 
 /** Ends the new requests that would undo a concurrent removal. */

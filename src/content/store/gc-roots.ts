@@ -98,6 +98,18 @@ export class GcRoots extends NamedRoots {
     return this.#labels.of(cid)
   }
 
+  /** Changes a pin's label, durably when this resolves. Returns false if the CID is not pinned. */
+  async setLabel(cid: CID, label: string): Promise<boolean> {
+    let isPinned = false
+    await this.#catalog.change(() => {
+      isPinned = this.get(cid) !== undefined
+      if (isPinned) this.#labels.set(cid, label)
+    })
+
+    if (isPinned) this.edited.emit(cid)
+    return isPinned
+  }
+
   /** The pins that have a label, in no particular order. */
   withLabel(label: string): Pin[] {
     return Array.from(this.#labels.with(label)).flatMap((cid) => this.get(cid) ?? [])

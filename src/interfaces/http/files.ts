@@ -1,14 +1,15 @@
-// `GET /file/FOLDER/PATH`: the content of folders for browsers, on the page's own port. The listener authenticates the
-// client, and `peerFor` limits what the client may read. Users' files share the page's origin here, so only types that
-// cannot run a script escape the sandbox.
+// `GET /file/FOLDER/PATH` and `GET /view/VIEW/PATH`: the content of folders, and of the views of `browse`, for browsers,
+// on the page's own port. The listener authenticates the client, and `peerFor` limits what the client may read. Users'
+// and strangers' files share the page's origin here, so only types that cannot run a script escape the sandbox.
 import type { OutgoingHttpHeaders } from 'node:http'
+import { buffer } from 'node:stream/consumers'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { PeerFolders } from '../../api/operations.ts'
+import type { Peer, PeerFolders } from '../../api/operations.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { notAFile } from '../../peer/operations/folders/reads.ts'
 import { thumbnailSizeOf } from '../../peer/thumbnails/sizes.ts'
 import { filenameParameters, matchesIfNoneMatch } from './content-headers.ts'
-import { isActive, leaksAddress, refineType, typeByName } from './media-type.ts'
+import { isActive, leaksAddress, refineType, typeByBytes, typeByName } from './media-type.ts'
 import { rangeOf } from './ranges.ts'
 import { abortOnDisconnect, drained } from './replies.ts'
 
@@ -33,10 +34,11 @@ interface Answer {
 }
 
 const route = '/file/*'
+const viewRoute = '/view/*'
 
 /** Whether a session's read-only file key is enough for this request. Usable in `onRequest` and later hooks. */
 export function isFileRequest(request: FastifyRequest): boolean {
-  return request.routeOptions.url === route
+  return request.routeOptions.url === route || request.routeOptions.url === viewRoute
 }
 
 export function serveFiles(
@@ -55,6 +57,46 @@ export function serveFiles(
       return reply
     },
   })
+}
+
+/** Only for the owner's listener: a view can show any content that this machine can get. */
+export function serveViews(app: FastifyInstance, peer: Pick<Peer, 'browse'>): void {
+  app.route({
+    method: ['GET', 'HEAD'],
+    url: viewRoute,
+    handler: async (request, reply) => {
+      const { signal } = abortOnDisconnect(reply.raw, 'the reader went away')
+      const viewRequest = { ...parseAddress(request.url), headers: request.headers, signal }
+
+      await send(reply, await viewAnswer(peer.browse, viewRequest), signal)
+      return reply
+    },
+  })
+}
+
+/** How much of a file is read to find its type, if its name has none. */
+const sniffedBytes = 1024
+
+/** `?name=` replaces the name, which for a plain CID says nothing. Nothing of a view may stay in a browser's cache. */
+async function viewAnswer(browse: Peer['browse'], request: Omit<FileRequest, 'folders'>): Promise<Answer> {
+  const { folder: view, path, query, signal } = request
+  const { type, cid, size, ...entry } = await browse.stat(view, path, { signal })
+  const name = query.get('name') || entry.name
+
+  if (type === 'directory' && query.get('format') === 'zip')
+    return zipAnswer(name, () => browse.zip(view, path, { name, signal }))
+  if (type !== 'file' || size === null) throw new NodeError('REQUEST_INVALID', `'${name}' is not a file`)
+
+  let mediaType = typeOf(name)
+  if (mediaType === 'application/octet-stream' && !query.has('download')) {
+    const beginning = await buffer(browse.read(view, path, { length: sniffedBytes, signal }))
+    mediaType = typeByBytes(beginning, size <= sniffedBytes)
+  }
+
+  // Only a download reads without a range, which tells the sender of a ticket that the file has been delivered.
+  const whole = query.has('download') ? undefined : { offset: 0, length: size }
+  const read: Served['read'] = (range = whole) => browse.read(view, path, { ...range, signal })
+  return contentAnswer({ name, cid, size, mediaType, cacheControl: 'no-store', read }, request)
 }
 
 function answerTo(fileRequest: FileRequest): Promise<Answer> {
@@ -85,7 +127,25 @@ async function fileAnswer({
   const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
 
-  const mediaType = typeOf(name)
+  const cacheControl = cacheControlOf(version, isPrivate)
+  const read: Served['read'] = (range) => folders.read(folder, path, { cid: cid!, ...range, signal })
+  const served = { name, cid: cid!, size, mediaType: typeOf(name), cacheControl, read }
+  return contentAnswer(served, { query, headers: requestHeaders })
+}
+
+interface Served {
+  name: string
+  cid: string
+  size: number
+  mediaType: string
+  cacheControl: string
+  read(range: { offset: number; length: number } | undefined): AsyncIterable<Uint8Array>
+}
+
+function contentAnswer(
+  { name, cid, size, mediaType, cacheControl, read }: Served,
+  { query, headers: requestHeaders }: Pick<FileRequest, 'query' | 'headers'>,
+): Answer {
   const download = query.get('download')
   const asksToDownload = download !== null && download !== 'false' && download !== '0'
   const isDownload = leaksAddress(mediaType, requestHeaders['user-agent']) || asksToDownload
@@ -94,7 +154,7 @@ async function fileAnswer({
   const headers = {
     ...typeHeaders(mediaType),
     etag,
-    'cache-control': cacheControlOf(version, isPrivate),
+    'cache-control': cacheControl,
     'content-disposition': disposition + filenameParameters(name),
     'accept-ranges': 'bytes',
   }
@@ -109,7 +169,7 @@ async function fileAnswer({
   return {
     status: range ? 206 : 200,
     headers: { ...headers, ...rangeHeader, 'content-length': length },
-    body: () => folders.read(folder, path, { cid: cid!, offset, length, signal }),
+    body: () => read(range),
   }
 }
 
@@ -148,12 +208,16 @@ async function archiveAnswer({ folders, folder, path, query, signal }: FileReque
 
   const { name } = await folders.stat(folder, path, { signal })
   const only = query.has('only') ? query.getAll('only') : undefined
+  return zipAnswer(name, () => folders.zip(folder, path, { only, signal }))
+}
+
+function zipAnswer(name: string, body: NonNullable<Answer['body']>): Answer {
   const headers = {
     ...typeHeaders('application/zip'),
     'cache-control': 'no-store',
     'content-disposition': `attachment${filenameParameters(`${name}.zip`)}`,
   }
-  return { status: 200, headers, body: () => folders.zip(folder, path, { only, signal }) }
+  return { status: 200, headers, body }
 }
 
 /**

@@ -1,4 +1,5 @@
-// `pin set`: changes the copies of some or all existing pins. Every pin is looked up before the first is changed.
+// `pin set`: changes the copies of some or all existing pins, or the label of one. Every pin is looked up before the
+// first is changed.
 
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -11,8 +12,8 @@ import { eachOf } from '../../base/parallel.ts'
 import { advise } from '../../base/suggestions.ts'
 import { requireRight } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
-import { requireValidPinRequest } from '../ground/pins/pin-request.ts'
-import { holdersPossible } from '../ground/pins/pinning-deps.ts'
+import { requireValidLabel, requireValidPinRequest } from '../ground/pins/pin-request.ts'
+import { clusterPins, holdersPossible } from '../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { NodeError } from '../home/errors.ts'
@@ -22,37 +23,71 @@ import { type PinsetDeps, pinNamed } from './trash.ts'
 /** Enough writes to share their flushes, and few enough to leave room for other requests. */
 const writesAtOnce = 8
 
-export function setPinCopies(
+type Options = OptionsOf<typeof pinOperations.pinSet> & KeyOptions
+
+export function changePins(
   deps: PinsetDeps,
   given: string | string[] | undefined,
-  { copies, all = false, lower = false, ...options }: OptionsOf<typeof pinOperations.pinSet> & KeyOptions = {},
+  options: Options = {},
 ): Promise<PinsSet> {
+  const { copies, label, all = false } = options
+
   return deps.operations.run(options, async (signal) => {
     const refs = [given ?? []].flat()
-    if (copies === undefined)
-      throw new NodeError('REQUEST_INVALID', advise`give the number of copies with ${option('copies')}`)
     requireOneSelection(refs, { all })
-    requireValidPinRequest(deps.pinning(), { copies })
+    if (label !== undefined) return await setLabel(deps, refs, { ...options, label, signal })
+    if (copies !== undefined) return await setCopies(deps, refs, { ...options, copies, signal })
 
-    const { pins, ledger, members } = requireMember(deps.online()!.components)
-    const chosen = all ? await everyPin(deps, signal) : await pinsNamed(deps, refs, { ...options, signal })
-
-    const loweredCount = chosen.filter((pin) => pin.copies > copies).length
-    if (loweredCount > 0) {
-      if (options.isByKey)
-        throw new NodeError('ACCESS_DENIED', 'an access key cannot lower the copies of a pin; an admin can')
-      requireRight(ledger, members.self, 'lowerCopies')
-      if (!lower) throw unconfirmed(loweredCount, copies)
-    }
-
-    // Each result gets the number of copies that its pin has afterwards, or 0 if the pin was removed meanwhile.
-    const results = chosen.map(({ cid, copies: before }) => ({ cid, before, copies }))
-    await eachOf(results, writesAtOnce, async (result) => {
-      result.copies = (await pins.setCopies(CID.parse(result.cid), { copies, mayLower: lower, signal })) ?? 0
-    })
-
-    return { pins: results, notes: notesOf(deps, results, { copies, all }) }
+    throw new NodeError(
+      'REQUEST_INVALID',
+      advise`give the number of copies with ${option('copies')}, or a ${option('label')}`,
+    )
   })
+}
+
+async function setLabel(
+  deps: PinsetDeps,
+  refs: readonly string[],
+  { label, copies, ...options }: Options & { label: string; signal: AbortSignal },
+): Promise<PinsSet> {
+  if (refs.length !== 1) throw new NodeError('REQUEST_INVALID', 'a label can be given to only one pin at a time')
+  if (label.trim() === '') throw new NodeError('REQUEST_INVALID', 'a label cannot be empty')
+  requireValidLabel(label)
+
+  const [pin] = await pinsNamed(deps, refs, options)
+  const { cid, copies: before } = pin!
+  const unchanged = { pins: [{ cid, before, copies: before }], notes: [] }
+  const result = copies === undefined ? unchanged : await setCopies(deps, [cid], { ...options, copies })
+
+  await pinsetOf(deps.pinning()).setLabel(CID.parse(cid), label, options)
+  return result
+}
+
+async function setCopies(
+  deps: PinsetDeps,
+  refs: readonly string[],
+  { copies, all = false, lower = false, signal, ...options }: Options & { copies: number; signal: AbortSignal },
+): Promise<PinsSet> {
+  requireValidPinRequest(deps.pinning(), { copies })
+
+  const { pins, ledger, members } = requireMember(deps.online()!.components)
+  const chosen = all ? await everyPin(deps, signal) : await pinsNamed(deps, refs, { ...options, signal })
+
+  const loweredCount = chosen.filter((pin) => pin.copies > copies).length
+  if (loweredCount > 0) {
+    if (options.isByKey)
+      throw new NodeError('ACCESS_DENIED', 'an access key cannot lower the copies of a pin; an admin can')
+    requireRight(ledger, members.self, 'lowerCopies')
+    if (!lower) throw unconfirmed(loweredCount, copies)
+  }
+
+  // Each result gets the number of copies that its pin has afterwards, or 0 if the pin was removed meanwhile.
+  const results = chosen.map(({ cid, copies: before }) => ({ cid, before, copies }))
+  await eachOf(results, writesAtOnce, async (result) => {
+    result.copies = (await pins.setCopies(CID.parse(result.cid), { copies, mayLower: lower, signal })) ?? 0
+  })
+
+  return { pins: results, notes: notesOf(deps, results, { copies, all }) }
 }
 
 function requireOneSelection(refs: readonly string[], { all }: { all: boolean }): void {
@@ -63,9 +98,10 @@ function requireOneSelection(refs: readonly string[], { all }: { all: boolean })
 
 type Chosen = Pick<PinInfo, 'cid' | 'copies'>
 
-/** A pin that is not recorded yet, which has a null size, is about to get the default number of copies. */
+/** A member's pin that is not recorded yet, which has a null size, is about to get the default number of copies. */
 function chosenOf({ pinning }: PinsetDeps, { cid, copies, size }: PinInfo): Chosen {
-  return { cid, copies: size === null ? pinning().copies : copies }
+  const isUnrecorded = size === null && clusterPins(pinning()) !== undefined
+  return { cid, copies: isUnrecorded ? pinning().copies : copies }
 }
 
 /** Only the pins of folders have `open`. */

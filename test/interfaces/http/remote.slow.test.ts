@@ -16,6 +16,7 @@ const localOperations = [
   ...['folders', 'keys', 'kits', 'links', 'overview', 'service', 'alerts', 'disks', 'mounts', 'deny'],
   ...['get', 'gc', 'verify', 'pinOrphans', 'wait', 'events', 'doctor', 'config', 'stop', 'stopCheck', 'ui', 'setup'],
   ...['peers', 'connect', 'members', 'machines', 'invite', 'friendPreview', 'join', 'joinPreview', 'leave'],
+  ...['browse', 'addFiles', 'addFilesPreview'],
   ...['forget', 'recover', 'role', 'rotate', 'names.policy'],
   ...['ipns.create', 'ipns.import', 'ipns.export', 'ipns.list', 'ipns.remove', 'ipns.restore'],
   ...['send', 'sendTo', 'follows', 'publish', 'publishAll', 'publishList', 'unpublish', 'provide', 'importKubo'],
@@ -29,7 +30,7 @@ const localOptions = {
   stat: { offline: true },
   import: { more: true },
   'pin/add': { public: true, background: true, follow: true },
-  'pin/set': { lower: true },
+  'pin/set': { lower: true, label: 'a' },
   'pin/rm': { now: true },
   status: { preview: 'leave' },
 }

@@ -74,6 +74,7 @@ const denied = `
   key/create key/ls key/keep key/rm link link/kinds link/ls link/rm activity content space settings
   send send/to follow/ls follow/rm publish publish/all publish/ls unpublish provide import/kubo
   deny/add deny/rm deny/ls deny/import
+  add/files add/files/preview browse/open browse/stat browse/ls browse/read browse/zip browse/providers
   setup risk service/status service/install service/remove alerts/test alerts/dismiss disk/add disk/ls mount/add mount/ls mount/remove disk/remove
 `
   .trim()

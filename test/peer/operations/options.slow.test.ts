@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { CID } from 'multiformats/cid'
@@ -14,6 +14,7 @@ import { listOperations } from '../../../src/api/operation.ts'
 import { carOf, exportCar } from '../../../src/content/files/read/car.ts'
 import { generateIpnsKey } from '../../../src/core/ipns-key.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
+import { packed } from '../../../src/interfaces/page/views/content/packing.js'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
 import { listKeys } from '../../../src/peer/node/ipns/key-listing.ts'
 import { chunks, idOf, invited, storeOf, temporary } from '../../interfaces/library/peers.ts'
@@ -353,6 +354,27 @@ const rows = {
     await peer.pinSet(cid, { copies: 4 })
     assert.equal((await peer.status(cid)).copies, 4)
   }),
+  async 'pinSet label'({ peer }) {
+    const cid = await pinned(peer)
+    await peer.pinSet(cid, { label: 'renamed' })
+    assert.equal((await pinOf(peer, cid)).label, 'renamed')
+  },
+  async 'addFiles name'({ peer, local }) {
+    const name = basename(partsOf(local).local.rpc.deps.home.path)
+    const { ignored } = await peer.addFiles(packed([{ path: 'identity.key', file: new Blob(['x']) }]).stream(), {
+      name,
+    })
+    assert.deepEqual(ignored.paths, ['identity.key'])
+  },
+  async 'addFilesPreview name'({ peer, local }) {
+    const name = basename(partsOf(local).local.rpc.deps.home.path)
+    const { ignored } = await peer.addFilesPreview(packed([{ path: 'catalog' }]).stream(), { name })
+    assert.deepEqual(ignored, ['catalog'])
+  },
+  async 'addFiles label'({ peer }) {
+    const { cid } = await peer.addFiles(chunks(), { label: 'nothing' })
+    assert.equal((await pinOf(peer, cid)).label, 'nothing')
+  },
   'pinSet all': onMember(setAll, async ({ peer }) => {
     const cid = await pinned(peer)
     await peer.pinSet([], { copies: 5, all: true })

@@ -31,6 +31,8 @@ const local = { facts: () => 'answered', isLocal: true }
 const comparisons = {
   stat: { facts: ({ cid, size, type }) => [cid, size, type] },
   find: { facts: (found) => found.length > 0 },
+  'browse.providers': { facts: (found) => found.length > 0 },
+  'browse.zip': { facts: (zip) => zip.match(/first|second/g) },
   pinList: { facts: each('cid') },
   status: { facts: ({ cid, copies }) => [cid, copies] },
   members: { facts: each('peerId') },
@@ -69,6 +71,11 @@ function argumentsOf(name, { positional }, { cids, record, self }) {
   const fields = Object.keys(positional?.fields ?? {}).join()
   if (name === 'names.resolve' || name === 'ipns.watch') return [[self]]
   if (name === 'diff') return [[cids[0], cids[1]], ...folders.map((folder) => [names[0], `${folder}/dir`])]
+  if (name.startsWith('browse.')) {
+    const path = name === 'browse.read' ? 'dir/second' : 'dir'
+    const inFolders = folders.map((folder) => [`${folder}/${path}`])
+    return name === 'browse.providers' ? cids.map((cid) => [cid]) : inFolders
+  }
   if (name === 'dag.get') return [[record], ['record']]
   if (name.startsWith('folders.') && fields) {
     const file = ['folders.files', 'folders.browse', 'folders.zip'].includes(name) ? 'dir' : 'dir/first'
@@ -105,7 +112,12 @@ function* operationProbes({ peer, sim }, stored) {
         ...comparison,
         title: `${name} ${given.join(' ')}`,
         mayWait: operation.gives === 'watch',
-        ask: () => resultOf(method(...given, options), operation, count),
+        async ask() {
+          if (first !== 'browse') return await resultOf(method(...given, options), operation, count)
+
+          const { view } = await peer.browse.open(given[0])
+          return await resultOf(method(view), operation, count)
+        },
       }
   }
 }

@@ -13,7 +13,7 @@ export interface MemoryEntry {
 }
 
 /** The maximum number of entries, since all stay in memory until the directory is complete. */
-const entriesMax = 500_000
+export const entriesMax = 500_000
 
 /** Throws NAME_INVALID, TOO_DEEP, DAG_TOO_LARGE, and what the entries and the writer throw. */
 export async function addEntries(

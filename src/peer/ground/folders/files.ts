@@ -31,6 +31,7 @@ import type { Item } from '../../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import { expandPath } from '../../home/local-path.ts'
+import type { Online } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
 import { requireChoice, requireTime } from './arguments.ts'
 import { requireReachable, waitForCopies } from './copies.ts'
@@ -51,6 +52,7 @@ export interface FolderFilesDeps {
   clock: Clock
   operations: Operations
   profile?: () => string
+  online: () => Online | undefined
   /** Throws NO_PEER while the peer is offline, and NO_MEMBER if it is not a member. */
   needFolders: () => AllFolders
   /** Schedules a garbage collection soon, instead of waiting until the disk is nearly full. */
@@ -86,7 +88,7 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
     delete: (name, file, options = {}) => change(name, options, deletePath(name, file)),
     move: (name, from, to, options = {}) => change(name, options, movePath(name, { from, to }, listings)),
     settle: (name, file, keep, options = {}) => change(name, options, settleConflict(name, file, keep)),
-    places: (path = homedir(), { create } = {}) => placesIn(expandPath(path), needFolders(), { create }),
+    places: (path = homedir(), { create } = {}) => placesIn(expandPath(path), deps.online()?.folders, { create }),
   }
 }
 
@@ -261,7 +263,7 @@ async function putFile(
 /** Lists the subdirectories of a local directory, with the folder name of each one that is shared. */
 async function placesIn(
   path: string,
-  allFolders: AllFolders,
+  allFolders: AllFolders | undefined,
   { create }: { create: boolean | undefined },
 ): ReturnType<Methods['places']> {
   if (create && !isAbsolute(path)) throw new FilesError('NAME_INVALID', `give the full path of '${path}'`)
@@ -270,7 +272,7 @@ async function placesIn(
   const real = await realPath(path)
   const { entries } = await readFolder(real)
 
-  const folderNamesByPath = new Map(allFolders.all().map(({ options }) => [options.path, options.name]))
+  const folderNamesByPath = new Map(allFolders?.all().map(({ options }) => [options.path, options.name]))
   const subdirectories = entries.filter((entry) => entry.isDirectory() && !entry.name.startsWith('.'))
   const places = subdirectories.map(({ name }) => ({
     name,

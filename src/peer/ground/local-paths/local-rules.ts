@@ -58,7 +58,12 @@ export class LocalRules {
 
   async #read(directory: string, names: readonly string[]): Promise<void> {
     const read = await Promise.all(names.map((name) => rulesIn(join(directory, name))))
-    const files = read.filter((rules) => rules !== '')
+    this.set(directory, read)
+  }
+
+  /** Sets the rules of a directory to those of its parsed ignore files. */
+  set(directory: string, parsed: readonly string[]): void {
+    const files = parsed.filter((rules) => rules !== '')
     if (files.length === 0) return
 
     const matches = matcherOf(files)

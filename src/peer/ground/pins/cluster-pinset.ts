@@ -19,7 +19,7 @@ import { notPinned, notRemoved, stillPinned, unpinnedInfo } from './pin-info.ts'
 import { expiryOf, isWaiting, labelsOf, type PinRequestOptions } from './pin-request.ts'
 import { withNotes } from './pin-results.ts'
 import { holdersPossible, type PinningDeps } from './pinning-deps.ts'
-import type { PinSearch, Pinset, Requests, StoredDag, UnpinRequest } from './pinset-types.ts'
+import type { Pinset, Requests, StoredDag, UnpinRequest } from './pinset-types.ts'
 
 export class ClusterPinset implements Pinset {
   readonly needsSize = true
@@ -101,8 +101,12 @@ export class ClusterPinset implements Pinset {
     return this.#withUnrecorded(this.#pins.listBriefly(options), { cidOf: ({ cid }) => cid, describe }, options)
   }
 
-  search({ isMatch, ...search }: PinSearch): AsyncIterable<PinInfo> {
-    return this.#pins.list({ ...search, where: ({ cid, label }) => isMatch(cid, label?.name) })
+  statuses(cids: readonly CID[], options: Abortable): Promise<PinInfo[]> {
+    return this.#pins.statuses(cids, options)
+  }
+
+  async setLabel(cid: CID, label: string, options: Abortable): Promise<void> {
+    if (!(await this.#pins.setLabel(cid, label, options))) throw notPinned(cid)
   }
 
   /** The cluster checks and repairs its copies itself. */

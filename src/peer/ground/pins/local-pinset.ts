@@ -17,7 +17,7 @@ import { noClusterCopies, notPinned, notRemoved, stillPinned, unpinnedInfo } fro
 import { overruledNote, withNote } from './pin-notes.ts'
 import { expiryOf, labelsOf, type PinRequestOptions } from './pin-request.ts'
 import type { PinningDeps } from './pinning-deps.ts'
-import type { PinSearch, Pinset, Requests, StoredDag } from './pinset-types.ts'
+import type { Pinset, Requests, StoredDag } from './pinset-types.ts'
 
 export class LocalPinset implements Pinset {
   readonly needsSize = false
@@ -98,12 +98,13 @@ export class LocalPinset implements Pinset {
     for await (const cid of this.#roots(options)) yield this.describeBriefly(cid)
   }
 
-  async *search({ after, isMatch, signal }: PinSearch): AsyncGenerator<PinInfo> {
-    const { pins } = this.#pinning.store
+  statuses(cids: readonly CID[], options: Abortable): Promise<PinInfo[]> {
+    const pinned = cids.filter((cid) => rootsIn(this.#pinning).has(cid))
+    return Promise.all(pinned.map((cid) => this.describe(cid, options)))
+  }
 
-    for await (const cid of this.#roots({ after, signal })) {
-      if (isMatch(cid.toString(), pins.labelOf(cid))) yield await this.describe(cid, { signal })
-    }
+  async setLabel(cid: CID, label: string): Promise<void> {
+    if (!(await this.#pinning.store.pins.setLabel(cid, label))) throw notPinned(cid)
   }
 
   async findDamaged(options: Abortable): Promise<DamagedPin[]> {
@@ -131,11 +132,11 @@ export class LocalPinset implements Pinset {
     return { cid, alsoAs: otherLocalVersion(this.#pinning, cid), label }
   }
 
-  async *#roots({ after, signal }: Abortable & { after?: CID | undefined }): AsyncGenerator<CID> {
+  async *#roots({ signal }: Abortable): AsyncGenerator<CID> {
     const { store, clock } = this.#pinning
     const breaks = new Breaks(clock)
 
-    for (const { cid } of store.pins.list({ after })) {
+    for (const { cid } of store.pins.list()) {
       await breaks.due({ signal })
 
       // The pin may have ended since it was listed.

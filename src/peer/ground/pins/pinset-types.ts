@@ -16,14 +16,6 @@ export interface UnpinRequest extends Abortable {
   isAutomatic?: boolean | undefined
 }
 
-export interface PinSearch extends Abortable {
-  /** Begins with the pin that follows this one. */
-  after: CID | undefined
-  isMatch: (cid: string, label: string | undefined) => boolean
-  /** Called before a pin may be left out, because too few members answer. */
-  onIncomplete: () => void
-}
-
 /** A request is one act of pinning. A pin has several if it was pinned more than once. */
 export interface Requests {
   /** The requests that a replacement may end. A name ends its own. */
@@ -51,7 +43,10 @@ export interface Pinset {
   list(options: Abortable & { removed?: boolean | undefined }): AsyncIterable<PinInfo>
   /** Like `list`, without the state of the copies, which costs most. */
   listBriefly(options: Abortable): AsyncIterable<BriefPin>
-  search(search: PinSearch): AsyncIterable<PinInfo>
+  /** The status of each of these that is pinned, in their order. */
+  statuses(cids: readonly CID[], options: Abortable): Promise<PinInfo[]>
+  /** Changes nothing but the label. Throws NOT_PINNED. */
+  setLabel(cid: CID, label: string, options: Abortable): Promise<void>
   /** Checks the pins of which only this machine can have a copy, and returns those that lack a block. */
   findDamaged(options: Abortable): Promise<DamagedPin[]>
 }

@@ -71,7 +71,7 @@ interface FolderOperationsDeps extends Pick<FolderParts, 'mounts' | 'thumbnails'
 
 function assembleFolderOperations({ ports, state, operations }: PeerBase, deps: FolderOperationsDeps): PeerFolders {
   const { home, store, environment, linksOf, clock, random, log } = ports
-  const { needOnline, needFolders, collectSoon } = state
+  const { online, needOnline, needFolders, collectSoon } = state
   const { reading, mounts, thumbnails, keys, uploading } = deps
 
   return peerFolders({
@@ -80,6 +80,7 @@ function assembleFolderOperations({ ports, state, operations }: PeerBase, deps: 
     environment,
     linksOf,
     operations,
+    online,
     needOnline,
     needFolders,
     collectSoon,

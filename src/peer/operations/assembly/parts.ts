@@ -70,7 +70,7 @@ export function assembleParts(ports: PeerPorts, config: Config, backgroundPins: 
 
   const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads, mounts })
 
-  const overview: Overview = assembleOverview(base, { mounts, monitor, publishing: sharing.publishing })
+  const overview: Overview = assembleOverview(base, { mounts, monitor, publishing: sharing.publishing }, backgroundPins)
   const wait = assembleWait(base, { mounts, findings, localRepair, backgroundPins })
   const startedMs = clock.monotonicMs()
   const page = new PageLinks({ clock, random })
@@ -135,6 +135,7 @@ function assembleLifecycle(
 function assembleOverview(
   { ports, state, operations }: PeerBase,
   { mounts, monitor, publishing }: Pick<PeerParts, 'mounts' | 'monitor' | 'publishing'>,
+  backgroundPins: WaitDeps['backgroundPins'],
 ): Overview {
   const { home, store, fromEnvironment, clock } = ports
   const { config, online, needOnline, pinning } = state
@@ -150,6 +151,8 @@ function assembleOverview(
     mounts: () => mounts,
     pins: (options) => pinsetOf(pinning()).list(options),
     pinning,
+    backgroundPins,
+    follow: state.follow,
     isPublished: (root, signal) => publishing.isPublished(root, signal),
     safety: (options) => monitor.safety(needOnline(), options),
     clock,

@@ -29,6 +29,8 @@ import { fetchingAndWriting, type Progress } from '../../../core/progress.ts'
 import { lastName } from '../../../core/ref.ts'
 import { eachPeerOnce } from '../../../network/routing/each-peer-once.ts'
 import { attributesOfRef } from '../../ground/folders/ref-attributes.ts'
+import { pathsOf } from '../../ground/local-paths/contents.ts'
+import { previewUpload, UploadedDirectory } from '../../ground/local-paths/uploaded-directory.ts'
 import { oldVersionOf, type Source, writeContent } from '../../ground/reading/content.ts'
 import type { KeyOptions, Reading } from '../../ground/reading/reading.ts'
 import { withFetchLimit } from '../../ground/reading/size-limit.ts'
@@ -37,6 +39,7 @@ import { requireNoMount } from '../../mounts/places.ts'
 import { readAsAsked, type Work } from '../../public/outside/public-reading.ts'
 import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
+import { Browse } from '../browse/browse.ts'
 import { diffRefs, resolveOlder } from '../diff.ts'
 import { collectGarbage } from '../gc.ts'
 import { pinWritten, requireNoPrivateFolder, writtenButUnpinned } from '../get-pinned.ts'
@@ -49,7 +52,7 @@ type Deps = Pick<
 >
 type ListOptions = LongOptions & { recursive?: boolean | undefined }
 
-export interface ContentMethods extends Pick<Peer, 'stat'> {
+export interface ContentMethods extends Pick<Peer, 'stat' | 'browse' | 'addFiles' | 'addFilesPreview'> {
   add(source: Source, options?: AddOptions): Promise<Added>
   importCar(car: AsyncIterable<Uint8Array>, options?: ImportOptions): Promise<Imported[]>
   get(ref: string, options?: GetOptions): Promise<Got>
@@ -62,15 +65,26 @@ export interface ContentMethods extends Pick<Peer, 'stat'> {
 }
 
 export function contentMethods(deps: Deps): ContentMethods {
-  const { ports, reading } = deps
+  const { ports, state, operations, reading, tickets } = deps
 
   return {
     add: (source, options = {}) => addSource(deps, source, options),
+    addFiles: (files, options = {}) => addFiles(deps, files, options),
+    addFilesPreview: (files, options = {}) =>
+      operations.run(options, (signal) => previewUpload(ports, files, { ...options, signal })),
+    browse: new Browse({
+      ports,
+      state,
+      operations,
+      reading,
+      tickets,
+      find: (ref, options) => find(deps, ref, options),
+    }),
     importCar: (car, options = {}) => importCar(deps, car, options),
     get: (ref, options = {}) => get(deps, ref, options),
     // An access key must not make this machine connect to the addresses in a ticket.
     cat: (ref, options = {}) =>
-      isForGuest(ref, options) && !options.isByKey ? deps.tickets.cat(ref, options) : cat(reading, ref, options),
+      isForGuest(ref, options) && !options.isByKey ? tickets.cat(ref, options) : cat(reading, ref, options),
     ls: (ref, options = {}) => list(reading, ref, options),
     diff: (before, after, options = {}) => diffRefs(deps, { before, after }, options),
     stat: (ref, options = {}) => stat(reading, ports.readable, ref, options),
@@ -99,6 +113,24 @@ function addSource(deps: Deps, source: Source, options: AddOptions): Promise<Add
 
     const isPublic = config.network === 'open' && !options.onlyHash
     return isPublic ? { ...added, public: true } : added
+  })
+}
+
+function addFiles(
+  deps: Deps,
+  files: AsyncIterable<Uint8Array>,
+  { name, ...options }: AddOptions & { name?: string | undefined },
+): Promise<Added> {
+  return deps.operations.run(options, async (signal) => {
+    const upload = new UploadedDirectory(deps.ports, files, { name, signal })
+    const added = await addSource(
+      deps,
+      { directory: upload.entries() },
+      { ...options, label: options.label ?? name, signal },
+    )
+
+    const { hidden, ignored } = upload.selection
+    return { ...added, hidden: hidden.length, ...(ignored.length > 0 && { ignored: pathsOf(ignored) }) }
   })
 }
 

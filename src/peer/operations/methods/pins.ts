@@ -9,7 +9,7 @@ import type { KeyOptions } from '../../ground/reading/reading.ts'
 import type { Rpc } from '../../kubo/rpc.ts'
 import type { PeerParts } from '../assembly/parts.ts'
 import { collectGarbage } from '../gc.ts'
-import { setPinCopies } from '../pin-copies.ts'
+import { changePins } from '../pin-copies.ts'
 import { pinRef } from '../pin-ref.ts'
 import { peerTrash } from '../trash.ts'
 import { verifyStore } from '../verify.ts'
@@ -45,7 +45,7 @@ export function pinMethods(parts: Deps, rpc: () => Rpc): PinMethods {
         return await replacements.around({ ...options, signal }, (pinOptions) => pinRef(deps, ref, pinOptions))
       }),
 
-    pinSet: (ref, options) => setPinCopies({ operations, reading, pinning, online }, ref, options),
+    pinSet: (ref, options) => changePins({ operations, reading, pinning, online }, ref, options),
     pinRemove: (ref, options = {}) => nameFollows.aroundUnpin(ref, options, (pinned) => pinRemove(pinned, options)),
     pinRestore,
     pinList,

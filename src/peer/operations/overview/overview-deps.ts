@@ -6,6 +6,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { Operations } from '../../ground/in-flight.ts'
+import type { PeerState } from '../../ground/peer-state.ts'
 import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import type { RiskQuestion } from '../../health/risk/risk.ts'
 import type { Config } from '../../home/config.ts'
@@ -31,6 +32,8 @@ export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   needOnline: () => Online
   pins: (options: Abortable & { removed?: boolean }) => AsyncIterable<PinInfo>
   pinning: () => PinningDeps
+  backgroundPins: () => Promise<PinInfo[]>
+  follow: PeerState['follow']
   /** Only a member may ask. */
   isPublished: (root: CID, signal: AbortSignal) => Promise<boolean>
 }

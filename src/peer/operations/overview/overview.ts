@@ -7,7 +7,6 @@ import type { RiskReport } from '../../../api/risk.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
 import { blockSpace } from '../../../content/store/disk-space.ts'
-import { parseCid } from '../../../core/cid.ts'
 import { zoneNamed } from '../../findings/subject.ts'
 import { operationTimes } from '../../ground/limits.ts'
 import { usableOperations } from '../../ground/role-guard.ts'
@@ -15,15 +14,15 @@ import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
 import { type Sample, SpaceLog } from '../../health/space-log.ts'
 import { readSettings } from '../../home/config.ts'
 import { withDiskDefaults } from '../../home/config-disks.ts'
-import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import { kindOfPeer, leftMachines } from '../../node/membership.ts'
 import { listActivity } from './activity-list.ts'
-import { contentPage } from './content-page.ts'
+import { contentPage, pageOfCid } from './content-page.ts'
 import { FirstRun } from './first-run.ts'
 import { IncompleteSources, takeFirst } from './gathering.ts'
 import { MachineLog } from './machine-log.ts'
 import type { OverviewDeps } from './overview-deps.ts'
+import { PinIndexKeeper } from './pin-feeds.ts'
 import { wordMatcher } from './search.ts'
 import { searchAll } from './search-all.ts'
 import { describeSettings, hasEffect } from './settings.ts'
@@ -34,12 +33,14 @@ export class Overview implements PeerOverview, Worker {
   readonly #machines: MachineLog
   readonly #space: SpaceLog
   readonly #firstRun: FirstRun
+  readonly #pins: PinIndexKeeper
 
   constructor(deps: OverviewDeps) {
     this.#deps = deps
     const table = deps.store.table('overview')
     this.#machines = new MachineLog(table, deps.clock)
     this.#space = new SpaceLog(table)
+    this.#pins = new PinIndexKeeper(deps)
     this.#firstRun = new FirstRun(deps.store.table('setup'), () => this.#isInUse())
   }
 
@@ -109,14 +110,12 @@ export class Overview implements PeerOverview, Worker {
       return takeFirst(most, incomplete.throwAfter(matches))
     })
 
-  content: PeerOverview['content'] = ({ words = '', after, most = 50, ...options } = {}) =>
-    this.#deps.operations.run(options, (signal) => {
-      const lastCid = after === undefined ? undefined : parseCid(after)
-      if (after !== undefined && !lastCid)
-        throw new NodeError('REQUEST_INVALID', '`after` must be the `next` of a page')
-
-      return contentPage(this.#deps, { words, after: lastCid, most, signal })
-    })
+  content: PeerOverview['content'] = ({ words = '', cid, after, most = 50, removed = false, ...options } = {}) =>
+    this.#deps.operations.run(options, (signal) =>
+      cid === undefined
+        ? contentPage(this.#deps, this.#pins, { words, after, most, removed, signal })
+        : pageOfCid(this.#deps, cid, signal),
+    )
 
   space: PeerOverview['space'] = (options = {}) => this.#deps.operations.stream(options, () => this.#spaceHistory())
 

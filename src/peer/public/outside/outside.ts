@@ -32,8 +32,8 @@ export interface OutsideDeps extends Pick<OnlineDeps, 'home' | 'outside' | 'link
   /** Of the member's store, the fetch may only free space. */
   store: Pick<Store, 'room'>
   settings: Pick<Config, 'public.bootstrap' | 'limit.download'>
-  /** A fetch with the same purpose as an unfinished one resumes it. */
-  purpose: string
+  /** A fetch with the same purpose as an unfinished one resumes it. Without a purpose, nothing is kept for that. */
+  purpose: string | undefined
 }
 
 interface OwnStore {
@@ -46,8 +46,13 @@ export interface Outside extends AsyncDisposable {
   contentOf(root: CID, options: Abortable & Reporting & Pick<LeaseOptions, 'beforeWrite'>): Promise<Content>
 }
 
+export interface PublicNetwork extends Outside {
+  ipns: Pick<Ipns, 'resolve'>
+  findProviders: ReturnType<typeof providerSearch>
+}
+
 /** Finds providers and IPNS names in the DHT of `public.bootstrap`. Throws CONFIG_INVALID. */
-export async function openPublicNetwork(deps: OutsideDeps): Promise<Outside & { ipns: Pick<Ipns, 'resolve'> }> {
+export async function openPublicNetwork(deps: OutsideDeps): Promise<PublicNetwork> {
   const { settings, clock, random, log } = deps
   if (settings['public.bootstrap'].length === 0)
     throw new NodeError(
@@ -70,7 +75,7 @@ export async function openPublicNetwork(deps: OutsideDeps): Promise<Outside & { 
   const exchange: Exchange = scope.use(await openFetcher(deps, store, sources))
 
   const ipns = new Ipns({ dht, table: store.table('ipns'), signer, clock, log })
-  return { ...outsideOver(deps, { store, unfinished, exchange, hints: [] }, scope.move()), ipns }
+  return { ...outsideOver(deps, { store, unfinished, exchange, hints: [] }, scope.move()), ipns, findProviders }
 }
 
 /** Asks only these peers, and dials no other. */
@@ -114,9 +119,9 @@ async function openOwnStore(deps: OutsideDeps, scope: Scope): Promise<OwnStore> 
   const { outside, purpose, linksOf, clock, random, log } = deps
   if (!outside) throw new Error('this peer has no directory for fetches from outside')
 
-  const { directory, release } = outside.claim(purpose)
+  const { directory, release } = outside.claim(purpose ?? 'looking')
   let keeps = false
-  scope.defer(() => release({ keeps }))
+  scope.defer(() => release({ keeps: keeps && purpose !== undefined }))
 
   const store = scope.use(await openStore({ linksOf, clock, random, log }, { directory }))
   // What an earlier fetch has left stays if this one fails before it begins.

@@ -1,6 +1,7 @@
 // The option `public` of `get` and `pin add`: reads a CID or an IPNS name in the open network. A cluster never does
 // that unless it is asked, because every request shows strangers what it is looking for.
 
+import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -75,14 +76,35 @@ export function outsideResolvers(ipns: NameResolvers['ipns']): NameResolvers {
   return { ipns, names: { get: refuse } }
 }
 
+/** Resolves a REF for which strangers may be asked. Throws REQUEST_INVALID for any other. */
+export async function resolveOutside(
+  { reading }: PublicReadingDeps,
+  ref: string,
+  { resolve, signal }: NameResolvers['ipns'] & { signal: AbortSignal },
+): Promise<Resolved> {
+  const resolved = await reading.resolve(ref, { signal, restrict: () => outsideResolvers({ resolve }) })
+  const { root, space } = resolved
+  if (space || isPrivateBlock(root))
+    throw new NodeError('REQUEST_INVALID', `${root} is in a private folder, so the open network is not asked for it`)
+
+  return resolved
+}
+
+/** Strangers need not hear of content that the cluster has pinned whole. */
+export async function isHeldByCluster({ state }: PublicReadingDeps, root: CID, signal: AbortSignal): Promise<boolean> {
+  const pin = await clusterPins(state.pinning())?.status(root, { signal })
+  return pin !== undefined && pin.held > 0
+}
+
 /** Throws NO_PEER, CONFIG_INVALID and REQUEST_INVALID. */
 async function readOutside<T>(
-  { ports, state, reading }: PublicReadingDeps,
+  deps: PublicReadingDeps,
   ref: string,
   reason: string,
   options: LongOptions & { signal: AbortSignal },
   work: Work<T>,
 ): Promise<T> {
+  const { ports, state, reading } = deps
   const { signal, onProgress } = options
   const settings = state.config()
   state.needOnline()
@@ -94,17 +116,12 @@ async function readOutside<T>(
     return scope.use(await openPublicNetwork({ ...ports, settings, purpose: `${reason} ${ref}` }))
   })
 
-  const resolvers = outsideResolvers({
+  const resolved = await resolveOutside(deps, ref, {
+    signal,
     resolve: async (name, options) => await (await network()).ipns.resolve(name, options),
   })
-  const resolved = await reading.resolve(ref, { signal, restrict: () => resolvers })
   const { root } = resolved
-  if (resolved.space || isPrivateBlock(root))
-    throw new NodeError('REQUEST_INVALID', `${root} is in a private folder, so the open network is not asked for it`)
-
-  // Strangers need not hear of content that the cluster has pinned whole.
-  const pin = await clusterPins(state.pinning())?.status(root, { signal })
-  if (pin && pin.held > 0) return await reading.run(ref, reason, { ...options, resolved }, work)
+  if (await isHeldByCluster(deps, root, signal)) return await reading.run(ref, reason, { ...options, resolved }, work)
 
   await using content = await (await network()).contentOf(root, { signal, onProgress })
   return await work(content, { ...resolved, isOutside: true }, signal).catch((error: unknown) => {

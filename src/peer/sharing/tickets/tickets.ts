@@ -27,7 +27,7 @@ import type { Links } from '../links/links.ts'
 import type { FollowerDeps } from './follow/follower.ts'
 import { Follows } from './follow/follows.ts'
 import { type GuestGetOptions, getByTicket } from './guest/get.ts'
-import { streamByTicket } from './guest/stream.ts'
+import { readByTicket, streamByTicket, type TicketContent, type TicketOptions } from './guest/stream.ts'
 import { uploadFiles } from './guest/upload.ts'
 import type { GuestDeps } from './guest/visit.ts'
 import {
@@ -180,6 +180,17 @@ export class Tickets {
   cat(ticket: string, options: CatOptions): AsyncGenerator<Uint8Array> {
     return this.#deps.operations.stream(options, (signal) =>
       streamByTicket(this.#guest, ticket, { ...options, signal }),
+    )
+  }
+
+  /** As a guest: runs `work` on what a ticket opens, and stores nothing. */
+  read<T>(
+    ticket: string,
+    options: TicketOptions,
+    work: (content: TicketContent) => AsyncIterable<T>,
+  ): AsyncGenerator<T> {
+    return this.#deps.operations.stream(options, (signal) =>
+      readByTicket(this.#guest, ticket, { ...options, signal }, work),
     )
   }
 

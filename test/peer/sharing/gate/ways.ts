@@ -76,7 +76,7 @@ export const neutral = {
 /** The other routes and commands that take content or return an address, by the reason why they are no way out. */
 export const others = {
   'reads for the caller, who owns this peer': {
-    routes: ['cat', 'get', 'ls', 'diff', 'stat', 'find', 'export', 'dag/get', 'status', 'folder/places'],
+    routes: ['cat', 'get', 'ls', 'diff', 'stat', 'find', 'export', 'dag/get', 'status', 'folder/places', 'browse/open'],
     commands: ['cat', 'get', 'ls', 'diff', 'stat', 'find', 'export', 'dag get', 'status'],
   },
   'keeps content for this peer and its cluster': {

@@ -1,4 +1,5 @@
-// Reads the one file of a ticket as a stream, for `get -o -` and `cat`. Nothing is stored, so it cannot resume by itself.
+// Reads the content of a ticket as a stream, for `get -o -`, `cat` and `browse`. Nothing is stored, so it cannot resume
+// by itself.
 import type { CID } from 'multiformats/cid'
 import { option } from '../../../../advice/option.ts'
 import type { CatOptions } from '../../../../api/content.ts'
@@ -13,44 +14,78 @@ import type { Block } from '../../../../core/block.ts'
 import type { BlockReader } from '../../../../core/ports.ts'
 import { GuestDownload } from './download.ts'
 import { Reporter } from './reporter.ts'
+import { localNameOf } from './target.ts'
 import { type GuestDeps, Visit } from './visit.ts'
 
-/** Every byte is verified before it is yielded. Throws IS_DIRECTORY, and what `Visit` throws. */
-export async function* streamByTicket(
+export interface TicketContent {
+  root: CID
+  name: string
+  isFolder: boolean
+  /** Verifies each block. */
+  blocks: BlockReader
+  signal: AbortSignal
+  /** Reports the progress to the caller and the sender. */
+  onProgress: Reporter['onProgress']
+  /** Tells the sender that all has arrived. */
+  finish(doneBytes: number): Promise<unknown>
+}
+
+export type TicketOptions = Omit<CatOptions, 'offset' | 'length'>
+
+/** Runs `work` during one visit. Throws what `Visit` throws. */
+export async function* readByTicket<T>(
   deps: GuestDeps,
   ticket: string,
-  options: CatOptions,
-): AsyncGenerator<Uint8Array> {
-  const { offset, length } = options
+  options: TicketOptions,
+  work: (content: TicketContent) => AsyncIterable<T>,
+): AsyncGenerator<T> {
   using visit = new Visit(deps, ticket, options.password)
   const { dialog, shown } = await visit.look(options)
-  if (shown.isFolder)
-    throw new FilesError(
-      'IS_DIRECTORY',
-      advise`this ticket has a directory, which cannot be a stream; get it to a path with ${option('output')}`,
-    )
 
   await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock: deps.clock })
   await using download = new GuestDownload(deps, store.readable, { visit, dialog, shown }, { signal: options.signal })
   using reporter = new Reporter(deps.clock, options)
   reporter.start(download)
 
-  const { signal } = download
-  const reader = withoutStoring(download.content)
-  let done = 0
-
   try {
-    const total = fileOf(await download.content.get(shown.root, { signal })).sizeBytes
-    for await (const bytes of readFile(reader, shown.root, { offset, length, signal })) {
-      done += bytes.byteLength
-      yield bytes
-      reporter.onProgress({ phase: 'fetching', done, total, unit: 'bytes' })
-    }
-
-    if (done === total) await reporter.finish({ doneBytes: done })
+    yield* work({
+      root: shown.root,
+      name: localNameOf(shown),
+      isFolder: shown.isFolder,
+      blocks: withoutStoring(download.content),
+      signal: download.signal,
+      onProgress: reporter.onProgress,
+      finish: (doneBytes) => reporter.finish({ doneBytes }),
+    })
   } catch (error) {
     download.explain(error)
   }
+}
+
+/** The one file of a ticket. Throws IS_DIRECTORY, and what `Visit` throws. */
+export function streamByTicket(deps: GuestDeps, ticket: string, options: CatOptions): AsyncGenerator<Uint8Array> {
+  return readByTicket(deps, ticket, options, (content) => fileOfTicket(content, options))
+}
+
+async function* fileOfTicket(
+  { root, isFolder, blocks, signal, onProgress, finish }: TicketContent,
+  { offset, length }: CatOptions,
+): AsyncGenerator<Uint8Array> {
+  if (isFolder)
+    throw new FilesError(
+      'IS_DIRECTORY',
+      advise`this ticket has a directory, which cannot be a stream; get it to a path with ${option('output')}`,
+    )
+
+  const total = fileOf(await blocks.get(root, { signal })).sizeBytes
+  let done = 0
+  for await (const bytes of readFile(blocks, root, { offset, length, signal })) {
+    done += bytes.byteLength
+    yield bytes
+    onProgress({ phase: 'fetching', done, total, unit: 'bytes' })
+  }
+
+  if (done === total) await finish(done)
 }
 
 function withoutStoring(content: BlockReader): BlockReader {
