@@ -1,6 +1,7 @@
 // Content of files: where a browser loads it from, and what can be shown of it. A file is `{ folder, path, cid }`: `path` is a string,
-// and `cid`, which is optional, selects a version and lets the browser cache the content.
-import { load, pass } from './peer.js'
+// and `cid`, which is optional, selects a version and lets the browser cache the content. A file in a view of
+// `browse/open` is `{ view, path, name }`.
+import { load, pass, typeAt } from './peer.js'
 
 const extensionsByKind = {
   image: 'jpg jpeg png gif webp avif bmp ico svg tif tiff heic heif',
@@ -20,21 +21,30 @@ const fileKey = () => pass().slice(0, 22)
 
 /**
  * `format: 'zip'` archives a directory, or the entries of it that `only` names. `size` asks for a thumbnail.
- * @param {{ folder: string, path?: string, cid?: string | null }} file
+ * @param {{ folder?: string, view?: string, name?: string, path?: string, cid?: string | null }} file
  * @param {{ download?: boolean, format?: 'zip', size?: 'small' | 'large', only?: string[] }} [options]
  */
-export function addressOf({ folder, path = '', cid }, { download = false, format, size, only = [] } = {}) {
+export function addressOf({ folder, view, name, path = '', cid }, { download = false, format, size, only = [] } = {}) {
   const query = new URLSearchParams({
     ...(cid && !format && { cid }),
     ...(download && { download }),
     ...(format && { format }),
     ...(size && { size }),
+    ...(view && name && { name }),
     key: fileKey(),
   })
   for (const name of only) query.append('only', name)
 
-  const names = [folder, ...path.split('/').filter(Boolean)]
-  return `/file/${names.map((name) => encodeURIComponent(name.toWellFormed())).join('/')}?${query}`
+  const names = [view ?? folder, ...path.split('/').filter(Boolean)]
+  return `/${view ? 'view' : 'file'}/${names.map((name) => encodeURIComponent(name.toWellFormed())).join('/')}?${query}`
+}
+
+/** The kind of a file in a view, as `kindOf` or `pdf`, by the type that the peer finds in its first bytes. */
+export async function sniffedKindOf(file, { signal }) {
+  const type = await typeAt(addressOf(file), { signal })
+  if (type === 'application/pdf') return 'pdf'
+  if (/^text|json|xml/.test(type) && !type.startsWith('image')) return 'text'
+  return { image: 'image', video: 'video', audio: 'sound' }[type.split('/')[0]] ?? 'file'
 }
 
 /** The beginning of a file as text; `isCut` if there is more. */

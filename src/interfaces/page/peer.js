@@ -101,6 +101,43 @@ export async function load(address, { most, signal }) {
   return new Uint8Array(await response.arrayBuffer())
 }
 
+/** The media type of the file at the URL `address`. */
+export async function typeAt(address, { signal }) {
+  const response = await send(address, { method: 'HEAD', signal })
+  return response.headers.get('content-type') ?? ''
+}
+
+/**
+ * Like `ask`, for an operation that takes a Blob as the request's body. `onProgress` gets the share that has been sent,
+ * which `fetch` does not report.
+ * @param {string} operation
+ * @param {Record<string, string>} args
+ * @param {Blob} body
+ * @param {{ signal?: AbortSignal, onProgress?: (share: number) => void }} [options]
+ */
+export async function upload(operation, args, body, { signal, onProgress } = {}) {
+  const request = new XMLHttpRequest()
+  request.open('POST', `/api/v1/${operation}?${new URLSearchParams(args)}`)
+  request.responseType = 'json'
+  request.setRequestHeader('content-type', 'application/octet-stream')
+  request.setRequestHeader('accept', 'application/json')
+  request.setRequestHeader('x-potluck-page', pass())
+  request.upload.onprogress = ({ loaded, total }) => onProgress?.(total > 0 ? loaded / total : 1)
+  signal?.addEventListener('abort', () => request.abort())
+
+  await new Promise((resolve) => {
+    request.onloadend = resolve
+    request.send(body)
+  })
+  changes.dispatchEvent(new Event('change'))
+
+  const { status, response } = request
+  if (status === 200 && response) return response
+  // A browser does not tell a broken connection from a file that it cannot read.
+  const unsent = 'potluck does not answer, or a file cannot be read or has changed since you chose it'
+  throw new PeerError(response?.error ?? { code: 'NO_PEER', message: status ? `potluck answered ${status}` : unsent })
+}
+
 /** Like `ask`, for long operations: streams to `onProgress` and `onResult`, and returns the last result. */
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
   const response = await send(`/api/v1/${operation}`, { headers: jsonHeaders, body: JSON.stringify(args), signal })

@@ -11,7 +11,7 @@ import { Refresher } from '../refresher.js'
  * A live answer is repeated while the page is visible, and at once after the page has changed something. `isLoading` is
  * then only true for new arguments, the last value stays beside an error, and an equal value is the same object.
  * @template T
- * @param {string} operation
+ * @param {string | undefined} operation Without one, nothing is asked and `isLoading` stays true.
  * @param {object} [args]
  * @param {{ isLive?: boolean }} [options]
  * @returns {{ value?: T, error?: Error, isLoading: boolean, reload: () => void }}
@@ -24,6 +24,8 @@ export function useAnswer(operation, args = {}, { isLive = false } = {}) {
   const key = JSON.stringify([operation, args, round, isLive])
 
   useEffect(() => {
+    if (!operation) return
+
     const controller = new AbortController()
     const { signal } = controller
     /** @type {{ value?: T, error?: Error }} */

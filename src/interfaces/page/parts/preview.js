@@ -2,7 +2,7 @@
 // as large thumbnails. Other files can only be downloaded.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
-import { addressOf, kindOf, textOf } from '../content.js'
+import { addressOf, kindOf, sniffedKindOf, textOf } from '../content.js'
 import { useIsConnected } from '../live.js'
 import { load } from '../peer.js'
 import { sentence } from '../words.js'
@@ -12,17 +12,33 @@ import { mayHaveThumbnail } from './thumbnail.js'
 /** GIFs are excluded, because a thumbnail would lose the animation. */
 export const isPreviewedAsThumbnail = (name) => mayHaveThumbnail(name) && !/\.gif$/i.test(name)
 
-/** `file` is `{ folder, path, cid, name }`. */
+/** `file` is `{ folder, path, cid, name }` or `{ view, path, name }`. */
 export function Preview({ file }) {
   const name = file.name ?? file.path.split('/').at(-1)
-  const View = viewFor(name)
-  return html`<${View} key=${addressOf(file)} file=${{ ...file, name }} />`
+  const kind = /\.pdf$/i.test(name) ? 'pdf' : kindOf(name)
+
+  let View = viewFor(kind)
+  // The picture of a view may be a stranger's. The browser's decoder is sandboxed, and that for thumbnails is not.
+  if (!file.view && isPreviewedAsThumbnail(name)) View = Photo
+  if (file.view && kind === 'file') View = Sniffed
+
+  return html`<${View} key=${addressOf(file)} file=${{ ...file, name }} kind=${kind} />`
 }
 
-function viewFor(name) {
-  if (isPreviewedAsThumbnail(name)) return Photo
-  if (/\.pdf$/i.test(name)) return Pdf
-  return kindOf(name) === 'text' ? Text : Media
+const viewFor = (kind) => ({ pdf: Pdf, text: Text })[kind] ?? Media
+
+/** For a file whose name does not say what it is, such as a plain CID. */
+function Sniffed({ file }) {
+  const [kind, setKind] = useState()
+
+  useEffect(() => {
+    const controller = new AbortController()
+    sniffedKindOf(file, { signal: controller.signal }).then(setKind, () => setKind('file'))
+    return () => controller.abort()
+  }, [])
+
+  if (!kind) return html`<p class="preview none" role="status">Loading …</p>`
+  return html`<${viewFor(kind)} file=${file} kind=${kind} />`
 }
 
 /** State for a failure, which is cleared when the peer is back after an outage. */
@@ -37,9 +53,8 @@ function useFailure() {
   return [failure, setFailure]
 }
 
-function Media({ file }) {
+function Media({ file, kind }) {
   const [isBroken, setBroken] = useFailure()
-  const kind = kindOf(file.name)
   const src = addressOf(file)
   const fail = () => setBroken(true)
 
@@ -67,7 +82,7 @@ function Photo({ file }) {
     )
 
   if (!failure) return html`<img class="preview" src=${src} alt=${file.name} onError=${explain} />`
-  if (showsOriginal) return html`<${Media} file=${file} />`
+  if (showsOriginal) return html`<${Media} file=${file} kind="image" />`
 
   const accept = () => {
     acceptsOriginals = true

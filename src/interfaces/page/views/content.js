@@ -1,97 +1,104 @@
-// The pins, a page at a time, with their sizes and copies. The user can search their labels and CIDs.
+// The Content view: pins, names, follows and the trash, a field to search them or to open any content, and adding.
+// `content/item.js` shows one piece of content.
 import { html } from 'htm/preact'
-import { useLayoutEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { after } from '../clock.js'
-import { useAnswer } from '../parts/answer.js'
+import { useCan } from '../live.js'
 import { Icon } from '../parts/icon.js'
-import { Message } from '../parts/message.js'
-import { counted, sizeText } from '../words.js'
-
-/** @typedef {import('../../../api/overview.ts').ContentRow} ContentRow */
-/** @typedef {import('../../../api/overview.ts').ContentPage} ContentPage */
+import { go, placeOf, to } from '../place.js'
+import { AddButtons, AddProgress } from './content/adding.js'
+import { addressOfPasted, isAddress, isSecret } from './content/addresses.js'
+import { Follows } from './content/follows.js'
+import { Item } from './content/item.js'
+import { Names } from './content/names.js'
+import { Pins, Trash } from './content/pins.js'
 
 const pauseMs = 250
 
-export function Content() {
-  const [typed, setTyped] = useState('')
-  // `cursors` has the `after` of each page up to the current one, apart from the first page.
-  const [{ words, cursors }, setQuery] = useState({ words: '', cursors: /** @type {string[]} */ ([]) })
-  /** @type {{ value?: ContentPage, error?: Error, isLoading: boolean }} */
-  const { value: page, error, isLoading } = useAnswer('content', { words, after: cursors.at(-1) })
+/** `needs` is an operation without which the list is not offered. */
+const allLists = [
+  { name: '', title: 'Pins', needs: 'content', List: Pins },
+  { name: 'names', title: 'Names', needs: 'name/ls', List: Names },
+  { name: 'followed', title: 'Followed', needs: 'follow/ls', List: Follows },
+  { name: 'trash', title: 'Trash', needs: 'pin/restore', List: Trash },
+]
+
+/** @param {{ names: string[], query: URLSearchParams }} props */
+export function Content({ names: [first = '', subject, ...path], query }) {
+  const isItem = (first === 'at' || first === 'ticket') && subject !== undefined
+  if (isItem) return html`<${Item} key=${`${first} ${subject}`} kind=${first} subject=${subject} path=${path} />`
+
+  return html`<${Lists} chosen=${first} initialWords=${query.get('for') ?? ''} />`
+}
+
+/** @param {{ chosen: string, initialWords: string }} props */
+function Lists({ chosen, initialWords }) {
+  const can = useCan()
+  const [words, setWords] = useState(initialWords)
+  const lists = allLists.filter(({ needs }) => can(needs))
+  const list = lists.find(({ name }) => name === chosen) ?? allLists[0]
+
+  const tab = (/** @type {typeof allLists[number]} */ { name, title }) =>
+    html`<a href=${addressOfList(name, words)} aria-current=${name === list?.name ? 'page' : undefined}>${title}</a>`
+
+  return html`
+    <header class="title"><h1>Content</h1><${AddButtons} /></header>
+    <${AddProgress} />
+    <${SearchOrOpen} list=${chosen} words=${words} onWords=${setWords} />
+    <nav class="tabs" aria-label="Lists">${lists.map(tab)}</nav>
+    <${list?.List} key=${words} words=${words} />
+  `
+}
+
+/** @type {(list: string, words: string) => string} */
+function addressOfList(list, words) {
+  const address = list ? to('content', list) : to('content')
+  return words ? `${address}?${new URLSearchParams({ for: words })}` : address
+}
+
+/**
+ * Typing searches the list, and the button opens the text as content. Enter does so unless the text is plain words.
+ * The search is kept in the address, for a reload.
+ * @param {{ list: string, words: string, onWords: (words: string) => void }} props
+ */
+function SearchOrOpen({ list, words, onWords }) {
+  const [typed, setTyped] = useState(words)
+  const text = typed.trim()
+  const field = useRef(/** @type {HTMLInputElement | null} */ (null))
 
   useLayoutEffect(() => {
-    if (typed.trim() !== words) return after(pauseMs, () => setQuery({ words: typed.trim(), cursors: [] }))
-  }, [typed])
+    // A ticket or an invite must not reach the browser's history.
+    const wanted = isSecret(text) ? '' : text
+    if (wanted === words) return
 
-  /** @param {string[]} cursors */
-  const turnTo = (cursors) => {
-    setQuery({ words, cursors })
-    scrollTo(0, 0)
+    return after(pauseMs, () => {
+      const [view, shown = ''] = placeOf(location.hash).names
+      if (view === 'content' && shown === list) history.replaceState(null, '', addressOfList(list, wanted))
+      onWords(wanted)
+    })
+  }, [text])
+
+  const open = () => (text === '' ? field.current?.focus() : go(addressOfPasted(text)))
+  const submit = (/** @type {Event} */ event) => {
+    event.preventDefault()
+    if (isAddress(text)) open()
   }
 
   return html`
-    <header class="title"><h1>Content</h1></header>
-    <form class="search" role="search" onSubmit=${(/** @type {Event} */ event) => event.preventDefault()}>
+    <form class="search opening" role="search" onSubmit=${submit}>
       <${Icon} name="search" />
       <input
+        ref=${field}
         type="search"
-        aria-label="Words in the label, or part of the CID"
-        placeholder="Label or CID"
+        aria-label="Words to search for, or a CID, name, IPFS URL or ticket to open"
+        placeholder="Search, or paste a CID, name, URL or ticket"
+        spellcheck=${false}
+        autocomplete="off"
+        autocapitalize="off"
         value=${typed}
         onInput=${(/** @type {{ target: HTMLInputElement }} */ { target }) => setTyped(target.value)}
       />
+      <button type="button" class=${isAddress(text) ? 'main' : undefined} onClick=${open}>Open</button>
     </form>
-    <p class="quiet hint" role="status">
-      ${isLoading ? 'Loading…' : html`<${Summary} page=${page} error=${error} words=${words} number=${cursors.length + 1} />`}
-    </p>
-    ${
-      page &&
-      page.pins.length > 0 &&
-      html`<ul class="card rows list pins">${page.pins.map((pin) => html`<${Row} key=${pin.cid} pin=${pin} />`)}</ul>`
-    }
-    <p class="more">
-      ${cursors.length > 0 && html`<button disabled=${isLoading} onClick=${() => turnTo(cursors.slice(0, -1))}>Previous page</button>`}
-      ${' '}
-      ${page?.next && html`<button disabled=${isLoading} onClick=${() => turnTo([...cursors, String(page.next)])}>Next page</button>`}
-    </p>
   `
-}
-
-/** @param {{ page: ContentPage, error?: Error, words: string, number: number }} props */
-function Summary({ page, error, words, number }) {
-  if (error) return html`The pins cannot be listed. <${Message} text=${error.message} />`
-  if (page.partial) return 'Too few machines answer, so pins may be missing from this list.'
-  if (number > 1 || page.next) return `Page ${number}, in the order of the CIDs`
-  if (page.pins.length > 0) return counted(page.pins.length, 'pin')
-  if (words) return `No label or CID matches “${words}”.`
-
-  return html`Nothing is pinned. <code>potluck add PATH</code> stores a file or a directory.`
-}
-
-/** @param {{ pin: ContentRow }} props */
-function Row({ pin }) {
-  const { cid, label, size, why } = pin
-  const facts = [size !== null && sizeText(size), pin.public ? 'Public' : 'Not published'].filter(Boolean)
-
-  return html`
-    <li>
-      <div>
-        <span class="name">
-          ${label ?? 'No label'}
-          <small>${cid}</small>
-          <small>${facts.join(' · ')}</small>
-          ${why && html`<small><${Message} text=${why} /></small>`}
-        </span>
-        <span class=${`state ${pin.state === 'held' ? 'well' : 'care'}`}>${copiesText(pin)}</span>
-      </div>
-    </li>
-  `
-}
-
-/** @param {ContentRow} pin */
-function copiesText({ state, held, copies }) {
-  if (state === 'incomplete') return 'Incomplete'
-
-  const wanted = counted(copies, 'copy', 'copies')
-  return held === copies ? wanted : `${held} of ${wanted}`
 }

@@ -9,6 +9,7 @@ import { sayWrong } from '../parts/notice.js'
 import { askList } from '../peer.js'
 import { placeOf, to } from '../place.js'
 import { sizeText } from '../words.js'
+import { addressOfRef } from './content/addresses.js'
 
 const pauseMs = 250
 const resultsMax = 100
@@ -91,7 +92,7 @@ function Match({ kind, name, ref, folder, path, size }) {
     <span class="name">${name}<small>${whereText(kind, folder, above)}</small></span>
     ${size !== null && html`<span class="quiet">${sizeText(size)}</span>`}
   `
-  if (!folder) return html`<div title=${ref}>${content}</div>`
+  if (!folder) return html`<a href=${addressOfRef(ref)}>${content}</a>`
 
   const place =
     kind === 'file'

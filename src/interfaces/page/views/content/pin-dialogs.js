@@ -1,0 +1,104 @@
+// The dialogs that change a pin's label or copies, publish it or remove it. Each says beforehand what cannot be undone,
+// and stays open if the peer refuses.
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { useCan } from '../../live.js'
+import { Act } from '../../parts/act.js'
+import { useAnswer } from '../../parts/answer.js'
+import { Dialog } from '../../parts/dialog.js'
+import { Field, Form } from '../../parts/fields.js'
+import { Message } from '../../parts/message.js'
+import { say, sayWrong } from '../../parts/notice.js'
+import { ask } from '../../peer.js'
+import { go, to } from '../../place.js'
+import { sentence } from '../../words.js'
+import { LinkContents } from '../link-contents.js'
+
+/** @typedef {{ pin: import('../../../../api/overview.ts').ContentRow, onClose: () => void }} Props */
+
+/** @param {Props} props */
+export function LabelDialog({ pin, onClose }) {
+  const [label, setLabel] = useState(pin.label ?? '')
+  const save = () => ask('pin/set', { ref: pin.cid, label: label.trim() }).then(onClose)
+
+  return html`
+    <${Dialog} title="Change the label" onClose=${onClose}>
+      <${Form}>
+        <${Field} label="Label" hint="The CID stays the same." autofocus value=${label} onChange=${setLabel} />
+        <div class="buttons"><${Act} class="main" run=${save}>Save<//></div>
+      <//>
+    <//>
+  `
+}
+
+/** @param {Props} props */
+export function CopiesDialog({ pin, onClose }) {
+  const [typed, setTyped] = useState(String(pin.copies))
+  const copies = Number(typed)
+  const isLower = copies >= 1 && copies < pin.copies
+
+  const save = async () => {
+    if (!Number.isInteger(copies) || copies < 1) throw new Error('type a whole number, at least 1')
+
+    const { notes } = await ask('pin/set', { ref: pin.cid, copies, lower: isLower })
+    for (const note of notes) say(sentence(note))
+    onClose()
+  }
+
+  return html`
+    <${Dialog} title="Change the copies" onClose=${onClose}>
+      <${Form}>
+        <${Field} label="Copies" inputmode="numeric" autofocus value=${typed} onChange=${setTyped} />
+        ${isLower && html`<p class="banner care">The other copies are released.${copies === 1 && ' One copy is lost with its machine.'}</p>`}
+        <div class="buttons"><${Act} class=${isLower ? 'danger' : 'main'} run=${save}>${isLower ? 'Lower the copies' : 'Save'}<//></div>
+      <//>
+    <//>
+  `
+}
+
+/** @param {Props} props */
+export function PublishDialog({ pin, onClose }) {
+  /** @type {{ value?: import('../../../../api/publishing.ts').Published, error?: Error }} */
+  const { value: preview, error } = useAnswer('publish', { ref: pin.cid, dryRun: true })
+
+  const publish = async () => {
+    const { cid, note } = await ask('publish', { ref: pin.cid, ifCid: preview?.cid })
+    if (note) sayWrong({ message: `Published, but ${note}` })
+    else say(cid === pin.cid ? 'Published' : `Published as ${cid}, without the hidden files`)
+    onClose()
+  }
+
+  return html`
+    <${Dialog} title=${`Publish ${pin.label ?? 'this'}?`} onClose=${onClose}>
+      <p>Anyone in the open IPFS network can then fetch it, and keep it even after you unpublish it.</p>
+      ${error && html`<p class="wrong" role="alert"><${Message} text=${error.message} /></p>`}
+      ${!error && !preview && html`<p class="quiet" role="status">Checking what it contains …</p>`}
+      ${preview?.contents && html`<${LinkContents} contents=${preview.contents} />`}
+      ${preview && html`<div class="buttons"><${Act} class="danger" run=${publish}>Publish to everybody<//></div>`}
+    <//>
+  `
+}
+
+/** @param {Props} props */
+export function RemoveDialog({ pin, onClose }) {
+  const hasTrash = useCan()('pin/restore')
+  const name = pin.label ?? 'this pin'
+
+  const remove = async () => {
+    const { final, note } = await ask('pin/rm', { ref: pin.cid })
+    const undo = { text: 'Undo', run: () => ask('pin/restore', { ref: pin.cid }).catch(sayWrong) }
+    say(note ? sentence(note) : `Removed ${name}`, final ? {} : { action: undo })
+    go(to('content'))
+  }
+
+  const effect = hasTrash
+    ? 'It goes to the trash on all your machines, from which you can restore it for 7 days.'
+    : 'This machine has no trash. Unless another peer has the content, it is lost for good.'
+
+  return html`
+    <${Dialog} title=${`Remove ${name}?`} onClose=${onClose}>
+      <p>${effect}</p>
+      <div class="buttons"><${Act} class="danger" run=${remove}>${hasTrash ? 'Move to the trash' : 'Remove for good'}<//></div>
+    <//>
+  `
+}
