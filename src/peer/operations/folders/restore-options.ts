@@ -76,7 +76,7 @@ async function withoutMoved({ state }: OpenFolder, names: readonly string[], opt
   const returning = new Map<string, readonly Entry[]>()
   const collect = (step: RestoreStep): boolean => {
     returning.set(step.path, step.coming)
-    return false
+    return allows(step)
   }
   await state.restore(names, 0, { ...options, dryRun: true, allows: collect })
 
