@@ -123,6 +123,20 @@ test('no operation reaches another folder, however it is named, or tells whether
   assert.equal((await writer.ask('folder/mv', { name: 'photos', from: 'beach.txt', to: '../taxes/x' })).status, 422)
 })
 
+test('a device reads the versions of a renamed file, and lists the deleted files', async () => {
+  const first = await peer.folders.put('photos', 'draft', content('first'))
+  await peer.folders.put('photos', 'draft', content('second'))
+  await peer.folders.move('photos', 'draft', 'final')
+
+  assert.equal((await reader.send(`/file/photos/final?cid=${first.cid}`)).text, 'first')
+  assert.equal((await reader.send(`/file/photos/final?cid=${taxes.cid}`)).status, 404)
+
+  await peer.folders.delete('photos', 'final')
+  const { text } = await reader.ask('folder/versions', { name: 'photos', deleted: true })
+  assert.match(text, /"final"/)
+  assert.doesNotMatch(text, /"draft"/)
+})
+
 test('arguments that reach the machine are refused', async () => {
   const output = nas.at('restored')
   const refused = {
