@@ -1,6 +1,6 @@
 // The folders of the cluster that are not open on this machine. No event reports them, so they are polled.
 import { useEffect, useState } from 'preact/hooks'
-import { useLive, useNow } from '../live.js'
+import { useCan, useLive, useNow } from '../live.js'
 import { ask } from '../peer.js'
 
 /** @typedef {import('../../../api/folders.ts').ListedFolder} ListedFolder */
@@ -13,12 +13,15 @@ export function useOtherFolders() {
   const openFolders = useLive((/** @type {{ folders?: { name: string }[] }} */ live) => live.folders)
   const [listedFolders, setListedFolders] = useState(/** @type {ListedFolder[] | undefined} */ (undefined))
   const now = useNow(pollMs)
+  const hasFolders = useCan()('folder/ls')
 
   useEffect(() => {
+    if (!hasFolders) return setListedFolders([])
+
     // Errors are ignored: `Frame` already shows a banner while the peer is unreachable. `partial` accepts an incomplete
     // list, because the status already says when too few machines answer to know all content.
     ask('folder/ls', { partial: true }).then(setListedFolders, () => {})
-  }, [openFolders?.length, now])
+  }, [openFolders?.length, now, hasFolders])
   if (!listedFolders) return undefined
 
   const isOpen = (/** @type {string} */ name) => openFolders?.some((folder) => folder.name === name)
