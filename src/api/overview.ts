@@ -60,6 +60,7 @@ const contentRow = object({
   state: word(['held', 'copying', 'waiting', 'incomplete', 'fetching', 'failed'], 'as in `pin ls`'),
   why: optional(text()),
   cause: optional(cause),
+  onlyHere: optional(flag('no copy is confirmed yet, but this machine keeps the one that it pinned')),
   uncounted: optional(flag('some holders have not reported, so `held` is a lower bound')),
   places: optional(list(place, 'assigned and current holders')),
   since: optional(text('when it was pinned, ISO 8601')),

@@ -8,7 +8,7 @@ import sharp from 'sharp'
 import { serveDevices } from '../../../src/interfaces/http/devices/serve.ts'
 import { withAuthor } from '../../peer/public/follow/author.ts'
 import { until } from '../../twins/until.ts'
-import { noBrowser, phone, Viewer } from './browser.ts'
+import { noBrowser, open as openPeer, phone, Viewer } from './browser.ts'
 import { driverOf } from './driver.ts'
 
 const skip = noBrowser
@@ -124,6 +124,25 @@ test('a member adds a directory, browses it, manages its pin and gives it a name
   await page.getByRole('region', { name: 'Names' }).getByRole('link', { name: cid }).waitFor()
   assert.equal((await peer.names.get('latest')).value, cid)
   assert.deepEqual(errors, [])
+})
+
+test('with the other machine off, a new pin has one copy, and two once it is back', { skip }, async () => {
+  await using viewer = await Viewer.open()
+  const attic = await viewer.neighbour('attic')
+  await attic[Symbol.asyncDispose]()
+  // Some of these have the absent machine as their coordinator.
+  await Promise.all(Array.from({ length: 6 }, (_, at) => addText(viewer.peer, `note ${at}`)))
+
+  const { page } = await lookAtContent(viewer, 'off')
+  await page
+    .locator('.pins .care', { hasText: /^1 copy$/ })
+    .nth(5)
+    .waitFor()
+  await using _attic = await openPeer(viewer.directory, 'attic')
+  await page
+    .locator('.pins .well', { hasText: /^2 copies$/ })
+    .nth(5)
+    .waitFor()
 })
 
 test('the list is newest first and current, and its search survives a reload', { skip }, async () => {

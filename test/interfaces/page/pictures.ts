@@ -1,6 +1,7 @@
 // Makes the pictures in docs/pictures from a cluster of three peers: node test/interfaces/page/pictures.ts
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import type { Page } from 'playwright-core'
 import sharp from 'sharp'
 import { serveDevices } from '../../../src/interfaces/http/devices/serve.ts'
@@ -44,6 +45,17 @@ await page
   .first()
   .waitFor()
 await save(page, 'home.png')
+
+const add = async (label: string, content: Buffer | string) =>
+  await peer.add(Readable.from([Buffer.from(content)]), { label })
+await add('measurements.csv', '12.5,13.1,12.9\n'.repeat(90_000))
+await add('poster.jpg', await landscape(3))
+await peer.publish((await peer.add(documents, { label: 'handbook' })).cid)
+await peer.add(photos, { label: 'field trip' })
+const { page: content } = await viewer.look({ ...screen(1180), viewport: { width: 1180, height: 690 } })
+await content.getByRole('link', { name: 'Content' }).last().click()
+await content.locator('.pins .well', { hasText: '3 copies' }).nth(3).waitFor()
+await save(content, 'content.png')
 
 await peer.config('devices', '127.0.0.1:0')
 await serveDevices(peer)

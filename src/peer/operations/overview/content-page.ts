@@ -98,12 +98,19 @@ async function rowOf(deps: OverviewDeps, info: PinInfo, signal: AbortSignal): Pr
     state,
     ...(why !== undefined && { why }),
     ...(cause && { cause }),
+    ...(isMember && isOnlyHere(deps, info) && { onlyHere: true }),
     ...(uncounted && { uncounted }),
     ...(isMember && { places }),
     ...(since && { since }),
     ...(expires && { expires }),
     public: isMember ? await deps.isPublished(cid, signal) : deps.config().network === 'open',
   }
+}
+
+/** The cluster counts the copy of the machine that pinned only once a coordinator has made that machine a holder. */
+function isOnlyHere({ store }: OverviewDeps, { cid, held, places }: PinInfo): boolean {
+  const isInDoubt = places.some(({ state }) => state === 'failing' || state === 'fetching')
+  return held === 0 && !isInDoubt && store.pins.get(CID.parse(cid)) !== undefined
 }
 
 async function isDirectory({ store }: OverviewDeps, root: CID, signal: AbortSignal): Promise<boolean> {

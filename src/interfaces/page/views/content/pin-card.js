@@ -119,10 +119,11 @@ const placeTexts = {
 }
 
 /** @param {{ pin: ContentRow }} props */
-function Holders({ pin: { places = [], copies, why } }) {
+function Holders({ pin: { places = [], copies, why, onlyHere } }) {
   const machineName = useMachineNames()
 
   return html`
+    ${onlyHere && html`<p>The only known copy is on this machine.</p>`}
     <ul class="findings" aria-label="Holders">
       ${places.map(({ peerId, state }) => html`<li key=${peerId}><bdi>${machineName(peerId) ?? 'A former member'}</bdi> ${placeTexts[state]}</li>`)}
     </ul>
