@@ -3,10 +3,9 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { sentenceOf } from '../../base/errors.ts'
-import type { Config } from './config.ts'
 import { NodeError } from './errors.ts'
 
-export type TlsSettings = Pick<Config, 'tls.cert' | 'tls.key'>
+export type TlsSettings = Record<'tls.cert' | 'tls.key', string>
 
 export interface Certificate {
   pem: { cert: Buffer | string; key: Buffer | string }
