@@ -9,6 +9,7 @@ import { Dialog } from '../../parts/dialog.js'
 import { Field, Form } from '../../parts/fields.js'
 import { Message } from '../../parts/message.js'
 import { say, sayWrong } from '../../parts/notice.js'
+import { AdminOnly, useRole } from '../../parts/roles.js'
 import { ask } from '../../peer.js'
 import { go, to } from '../../place.js'
 import { sentence } from '../../words.js'
@@ -36,6 +37,7 @@ export function CopiesDialog({ pin, onClose }) {
   const [typed, setTyped] = useState(String(pin.copies))
   const copies = Number(typed)
   const isLower = copies >= 1 && copies < pin.copies
+  const { isAdmin } = useRole()
 
   const save = async () => {
     if (!Number.isInteger(copies) || copies < 1) throw new Error('type a whole number, at least 1')
@@ -49,8 +51,9 @@ export function CopiesDialog({ pin, onClose }) {
     <${Dialog} title="Change the copies" onClose=${onClose}>
       <${Form}>
         <${Field} label="Copies" inputmode="numeric" autofocus value=${typed} onChange=${setTyped} />
-        ${isLower && html`<p class="banner care">The other copies are released.${copies === 1 && ' One copy is lost with its machine.'}</p>`}
-        <div class="buttons"><${Act} class=${isLower ? 'danger' : 'main'} run=${save}>${isLower ? 'Lower the copies' : 'Save'}<//></div>
+        ${isLower && html`<${AdminOnly} action="lower the copies" />`}
+        ${isLower && isAdmin && html`<p class="banner care">The other copies are released.${copies === 1 && ' One copy is lost with its machine.'}</p>`}
+        <div class="buttons"><${Act} class=${isLower ? 'danger' : 'main'} disabled=${isLower && !isAdmin} run=${save}>${isLower ? 'Lower the copies' : 'Save'}<//></div>
       <//>
     <//>
   `
