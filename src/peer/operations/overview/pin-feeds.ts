@@ -1,7 +1,7 @@
 // Feeds the index of pins, from the cluster's records or from the local roots, and keeps it only while it is in use.
-import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import { cidsOf, endOf, isTrash, isWanted, type Pin, pinKey, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
+import type { Pin as Root } from '../../../content/store/gc-root-rows.ts'
 import { acceptPartial, Inconclusive, pagesBelow } from '../../../core/inconclusive.ts'
 import { localLabelOf } from '../../ground/pins/local-labels.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
@@ -82,11 +82,10 @@ function indexed(pin: Pin | undefined): IndexedPin | undefined {
 }
 
 function rootFeed({ store: { pins }, online, operations, clock }: OverviewDeps): PinFeed {
-  const indexedRoot = (root: CID): IndexedPin | undefined => {
-    const pin = pins.get(root)
+  const indexedRoot = (pin: Root | undefined): IndexedPin | undefined => {
     if (!pin) return undefined
 
-    const { label } = localLabelOf(pins, online()?.components, root)
+    const label = pins.labelOf(pin.cid) ?? localLabelOf(pins, online()?.components, pin.cid).label
     return { cid: pin.cid.toString(), label, atMs: pin.addedMs }
   }
 
@@ -94,16 +93,16 @@ function rootFeed({ store: { pins }, online, operations, clock }: OverviewDeps):
     list: (onPin) =>
       operations.run({}, async (signal) => {
         const breaks = new Breaks(clock)
-        for (const { cid } of pins.list()) {
+        for (const pin of pins.list()) {
           await breaks.due({ signal })
-          onPin(pinKey(cid), indexedRoot(cid))
+          onPin(pinKey(pin.cid), indexedRoot(pin))
         }
         return true
       }),
 
     watch: (onPin) =>
       pins.edited.add((name) => {
-        if (typeof name !== 'string') onPin(pinKey(name), indexedRoot(name))
+        if (typeof name !== 'string') onPin(pinKey(name), indexedRoot(pins.get(name)))
       }),
   }
 }
