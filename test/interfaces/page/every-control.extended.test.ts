@@ -101,7 +101,8 @@ for (const role of ['member', 'storage', 'hub'] as const)
     await using admin = await open(viewer.directory, 'admin')
     await viewer.peer.join((await admin.invite(role === 'hub' ? { hub: true } : { role })).line)
 
-    const { cid } = await admin.add(await makeDirectory(viewer, 'site'))
+    // A hub would search for the cluster's content until its timeout.
+    const { cid } = await (role === 'hub' ? viewer.peer : admin).add(await makeDirectory(viewer, 'site'))
     if (role === 'member') await addFolder(viewer)
 
     await pressAll(viewer, (await viewer.look()).page, { cid, least: 40 })
