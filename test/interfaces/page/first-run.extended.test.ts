@@ -203,9 +203,9 @@ test('a storage machine needs no folder', { skip: noBrowser }, async () => {
   await press('Finish')
   await page.getByRole('link', { name: 'What if this machine died' }).click()
   await sees('keeps nothing here yet')
-  await page.getByRole('link', { name: 'Folders', exact: true }).click()
-  await sees('cannot have folders of its own')
-  await check('folders')
+  const views = await page.getByRole('navigation', { name: 'Main' }).getByRole('link').allInnerTexts()
+  assert.deepEqual(views, ['Home', 'Machines', 'Activity', 'Settings'])
+  await check('risk')
 })
 
 test('before a join, the page says what the cluster will get, and asks', { skip: noBrowser }, async () => {
