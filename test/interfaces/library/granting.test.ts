@@ -10,7 +10,7 @@ import { temporary } from './peers.ts'
 const grantNothing = `add addAll get importCar pinAdd pinSet pinRemove pinRestore pinOrphans gc unpublish follows.
   connect leave forget recover friendPreview joinPreview config stop wait dag. dir. overview. service. alerts. disks.
   names.set names.remove names.policy ipns.create ipns.import ipns.remove ipns.restore keys.list keys.remove links.remove
-  deny.add deny.import kits.check kits.confirm kits.revoke kits.restore mounts.remove
+  addFiles addFilesPreview browse.open deny.add deny.import kits.check kits.confirm kits.revoke kits.restore mounts.remove
   folders.deleteMany folders.undelete folders.moveMany folders.makeDirectory folders.put folders.delete folders.move
   folders.settle folders.places folders.uploadCheck folders.uploadWrite folders.uploadFinish folders.uploadCancel
   folders.revoke folders.recover folders.select folders.pause folders.resume folders.snapshot folders.removeSnapshot

@@ -63,7 +63,7 @@ const emptyState = ({ device, mayAdd, addButton }) => html`
   <div class="empty">
     <${Icon} name="folder" size=${40} />
     <h2>${mayAdd ? 'No folder yet' : 'No folders'}</h2>
-    <p>${emptyText({ device, mayAdd })}</p>
+    <p>${emptyText(device)}</p>
     ${addButton}
   </div>
 `
@@ -107,11 +107,9 @@ function Namesake({ name, id, isPrivate }) {
   `
 }
 
-function emptyText({ device, mayAdd }) {
+function emptyText(device) {
   if (device) return 'None of the folders that this device may use is available.'
-  if (mayAdd)
-    return 'Choose a folder to protect. It stays where it is, earlier versions are kept for 30 days, and your other machines can have it too.'
-  return 'This is a storage machine. It keeps encrypted copies for the others, and cannot have folders of its own.'
+  return 'Choose a folder to protect. It stays where it is, earlier versions are kept for 30 days, and your other machines can have it too.'
 }
 
 function OpenRow({ folder }) {

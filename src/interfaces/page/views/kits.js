@@ -30,7 +30,7 @@ const changes = {
 
 export function Kits() {
   /** @type {ReturnType<typeof useAnswer<KitInfo[]>>} */
-  const { value: kits = [], error, reload } = useAnswer('kit/ls')
+  const { value: kits = [], error, reload } = useAnswer('kit/ls', {}, { isLive: true })
   const [createdKit, setCreatedKit] = useState(/** @type {KitCreated | undefined} */ (undefined))
   const [dialog, show] = useState('')
   const names = useNames()
