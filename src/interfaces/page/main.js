@@ -34,13 +34,13 @@ import { showBidiControls } from './visible-text.js'
 const allViews = [
   { name: 'home', title: 'Home', icon: 'home', View: Home, needs: 'space' },
   { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, needs: 'folder/ls' },
-  { name: 'content', title: 'Content', icon: 'list', View: Content, needs: 'content', isBesideBrand: true },
+  { name: 'content', title: 'Content', icon: 'list', View: Content, needs: 'content' },
   { name: 'links', title: 'Links', icon: 'link', View: Links, needs: 'link' },
   { name: 'machines', title: 'Machines', icon: 'machine', View: Machines, needs: 'members' },
   { name: 'machines', title: 'Peers', icon: 'machine', View: Peers, needs: 'peers', unless: 'members' },
   { name: 'devices', title: 'Phones', icon: 'phone', View: Devices, needs: 'folder/share' },
   { name: 'devices', title: 'Keys', icon: 'key', View: Devices, needs: 'key/ls', unless: 'folder/share' },
-  { name: 'activity', title: 'Activity', icon: 'activity', View: Activity, needs: 'activity' },
+  { name: 'activity', title: 'Activity', icon: 'activity', View: Activity, needs: 'activity', isBesideBrand: true },
   { name: 'search', title: 'Search', icon: 'search', View: Search, needs: 'search' },
   { name: 'settings', title: 'Settings', icon: 'settings', View: Settings, needs: 'settings', isBesideBrand: true },
 ]

@@ -101,6 +101,12 @@ export async function load(address, { most, signal }) {
   return new Uint8Array(await response.arrayBuffer())
 }
 
+/** Like `ask`, for an operation that gives bytes. */
+export async function askBlob(operation, args) {
+  const response = await send(`/api/v1/${operation}`, { headers: jsonHeaders, body: JSON.stringify(args) })
+  return await response.blob()
+}
+
 /** The media type of the file at the URL `address`. */
 export async function typeAt(address, { signal }) {
   const response = await send(address, { method: 'HEAD', signal })

@@ -8,7 +8,8 @@ export function placeOf(address) {
   return { names: path.split('/').filter(Boolean).map(decoded), query: new URLSearchParams(query) }
 }
 
-function decoded(name) {
+/** Decodes percent escapes. Text with a stray `%` stays as it is. */
+export function decoded(name) {
   try {
     return decodeURIComponent(name)
   } catch {

@@ -92,6 +92,7 @@ export const compareNames = new Intl.Collator(undefined, { numeric: true, sensit
 
 /** Capitalizes the text, and adds a full stop unless it ends with `.`, `!` or `?`. */
 export function sentence(text) {
-  const capitalized = capital(text)
+  // With a capital letter, a CID would be another one.
+  const capitalized = /^(baf|k51)\w{40}/.test(text) ? text : capital(text)
   return /[.!?]$/.test(capitalized) ? capitalized : `${capitalized}.`
 }

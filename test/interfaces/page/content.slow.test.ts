@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import sharp from 'sharp'
 import { serveDevices } from '../../../src/interfaces/http/devices/serve.ts'
@@ -93,17 +94,22 @@ test('a member adds a directory, browses it, manages its pin and gives it a name
   await sees(/^2 copies are wanted\.$/)
   await press(/^Publish$/)
   await press('Publish to everybody')
+  await sees('Published, but others may not get it yet')
+  await press('Close')
   await sees(/^Published\./)
   assert.equal((await pin()).public, true)
   await press('Unpublish')
   await sees('Not published.')
   await press('Share')
   await press(/^Create the/)
-  await press(/^Revoke/)
+  await page.getByRole('button', { name: /^Revoke/ }).waitFor()
+  await press('Close')
 
   await press('Remove')
+  await sees('Revoke its 1 link')
   await press('Move to the trash')
   await sees('Nothing is pinned yet')
+  assert.deepEqual(await Array.fromAsync(peer.links.list()), [])
   await enter('Trash')
   await sees(/kept until/)
   await check('trash')
@@ -123,7 +129,21 @@ test('a member adds a directory, browses it, manages its pin and gives it a name
   await press('Choose')
   await page.getByRole('region', { name: 'Names' }).getByRole('link', { name: cid }).waitFor()
   assert.equal((await peer.names.get('latest')).value, cid)
+
+  const [exported] = await Promise.all([page.waitForEvent('download'), press('Export')])
+  assert.deepEqual(await readFile(await exported.path()), await buffer(peer.ipns.export('www')))
+  await open(`ipfs://${cid}/n%6Ftes.txt?filename=x`)
+  await sees('Day one')
   assert.deepEqual(errors, [])
+
+  await open(cid)
+  await press('Remove')
+  await press('Move to the trash')
+  await sees(/Move or remove that first/)
+  await toList('names')
+  await press('Remove')
+  await press('Remove it')
+  await sees('There are no names yet')
 })
 
 test('with the other machine off, a new pin has one copy, and two once it is back', { skip }, async () => {

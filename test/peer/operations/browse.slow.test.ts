@@ -26,7 +26,7 @@ test('an open peer looks at an IPNS name and keeps nothing', async (t) => {
   assert.deepEqual([about.source, about.fixedRef, about.ipnsPath], ['network', cid, name])
   await assertShows(peer, view)
   const providers = await Array.fromAsync(peer.browse.providers(view), ({ peerId }) => peerId)
-  assert.ok(providers.includes(author.identity().peerId))
+  assert.deepEqual(providers, [author.identity().peerId])
 
   await peer.gc()
   assert.deepEqual([await pinsOf(peer), isStored(peer, cid)], [[], false])
@@ -84,4 +84,19 @@ test("a ticket's content is shown with its password, and never enters the store"
     [],
   )
   await sending.return()
+})
+
+test('looking at a ticket for one guest leaves it valid, and a whole download ends it', async (t) => {
+  const { author, openPeer, path } = await withAuthor(t)
+  const peer = await openPeer()
+  await mkdir(path('sent'))
+  await writeFile(join(path('sent'), 'a.txt'), 'first')
+
+  const sending = author.send(path('sent'), { once: true, reports: true })[Symbol.asyncIterator]()
+  const { view } = await peer.browse.open((await sending.next()).value.ticket)
+  assert.equal(await text(peer.browse.read(view, 'a.txt')), 'first')
+  await buffer(peer.browse.zip(view))
+
+  const { state, doneBytes } = (await Array.fromAsync(sending)).at(-1).guest
+  assert.deepEqual([state, doneBytes], ['delivered', 5])
 })

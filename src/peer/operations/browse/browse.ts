@@ -12,6 +12,7 @@ import { zipOf } from '../../../content/files/read/zip.ts'
 import { isForGuest } from '../../../core/input/pasted-message.ts'
 import { pathOf } from '../../../core/ref.ts'
 import { NodeError } from '../../home/errors.ts'
+import type { Delivery } from '../../sharing/tickets/guest/stream.ts'
 import { networkSource, outsideSource, type Reader, type Source, type SourceDeps, ticketSource } from './sources.ts'
 
 type Methods = Peer['browse']
@@ -62,16 +63,18 @@ export class Browse implements Methods {
 
       // A preview asks for a range, so that it does not end a `send` with `once`.
       const isWhole = offset === undefined && length === undefined
-      if (isRoot && isWhole) await onDelivered?.(sizeBytes ?? 0)
+      if (isRoot && isWhole) await onDelivered?.({ doneBytes: sizeBytes ?? 0 })
     })
 
   zip: Methods['zip'] = (view, file, { name, ...options } = {}) => {
     const { clock } = this.#deps.ports
 
-    return this.#at(view, file, options, async function* (target, { blocks, signal }) {
+    return this.#at(view, file, options, async function* (target, reader) {
+      const { blocks, signal, onDelivered } = reader
       if (target.type !== 'directory') throw new FilesError('NOT_DIRECTORY', `'${target.name}' is not a directory`)
 
       yield* zipOf(blocks, target, { name: name ?? target.name, atMs: clock.nowMs(), signal })
+      if (target.isRoot && onDelivered) await onDelivered(await archivedPart(target, reader))
     })
   }
 
@@ -118,4 +121,15 @@ export class Browse implements Methods {
 
     return source
   }
+}
+
+/** A ZIP archive has no symbolic links, so the sender must not take them as delivered. */
+async function archivedPart({ cid }: Target, { blocks, signal }: Reader): Promise<Delivery> {
+  const delivery = { doneBytes: 0, refused: 0 }
+  for await (const { type, sizeBytes } of listDirectory(blocks, cid, { recursive: true, signal })) {
+    if (type === 'file') delivery.doneBytes += sizeBytes ?? 0
+    else if (type !== 'directory') delivery.refused++
+  }
+
+  return delivery
 }

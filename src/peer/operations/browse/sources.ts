@@ -8,6 +8,7 @@ import { formatRef, lastName, type Ref } from '../../../core/ref.ts'
 import { eachPeerOnce } from '../../../network/routing/each-peer-once.ts'
 import type { Resolved } from '../../ground/reading/reading.ts'
 import { isHeldByCluster, type PublicReadingDeps, resolveOutside } from '../../public/outside/public-reading.ts'
+import type { Delivery } from '../../sharing/tickets/guest/stream.ts'
 import type { Tickets } from '../../sharing/tickets/tickets.ts'
 import { Lingering } from './lingering.ts'
 
@@ -21,7 +22,7 @@ export interface Reader {
   ref: Ref
   signal: AbortSignal
   /** Called once all content of the view has been read. */
-  onDelivered?: (doneBytes: number) => Promise<unknown>
+  onDelivered?: (delivery: Delivery) => Promise<unknown>
 }
 
 export interface Source {
@@ -37,7 +38,9 @@ export async function networkSource(deps: SourceDeps, ref: string, signal: Abort
   return resolvedSource(deps, ref, await deps.reading.resolve(ref, { signal }))
 }
 
-function resolvedSource({ reading, find }: SourceDeps, ref: string, resolved: Resolved): Source {
+function resolvedSource(deps: SourceDeps, ref: string, resolved: Resolved): Source {
+  const { reading } = deps
+
   // A private folder is looked up for each read, because this machine may lose its access.
   const isPrivate = resolved.space !== undefined
   const fixed = isPrivate ? {} : { resolved }
@@ -46,7 +49,14 @@ function resolvedSource({ reading, find }: SourceDeps, ref: string, resolved: Re
     about: { source: isPrivate ? 'private' : 'network', ...namesOf(ref, resolved) },
     read: (work, signal) =>
       reading.stream(ref, 'cat', { ...fixed, signal }, (blocks, ref, signal) => work({ blocks, ref, signal })),
-    ...(!isPrivate && { providers: (signal) => find(formatRef(resolved), { signal }) }),
+    ...(!isPrivate && { providers: (signal) => providersOf(deps, resolved, signal) }),
+  }
+}
+
+/** Looking has put the root into this machine's cache, which does not make it a provider. */
+async function* providersOf({ ports, find }: SourceDeps, ref: Ref, signal: AbortSignal): AsyncGenerator<Found> {
+  for await (const found of find(formatRef(ref), { signal })) {
+    if (found.via !== 'own' || ports.store.pins.get(ref.root)) yield found
   }
 }
 

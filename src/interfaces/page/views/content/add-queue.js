@@ -38,7 +38,9 @@ export const isPending = (/** @type {Job} */ { cid, failure }) => cid === undefi
 
 /** @param {Addition[]} additions */
 export function add(additions) {
-  change({ chosen: undefined, jobs: [...state.jobs, ...additions.map((addition) => ({ ...addition, share: 0 }))] })
+  // The progress counts from the start again. Failures stay, for their retry.
+  const earlier = running ? state.jobs : state.jobs.filter(({ cid }) => cid === undefined)
+  change({ chosen: undefined, jobs: [...earlier, ...additions.map((addition) => ({ ...addition, share: 0 }))] })
   void run()
 }
 

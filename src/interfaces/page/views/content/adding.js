@@ -77,6 +77,7 @@ function AddDialog({ chosen }) {
   const [label, setLabel] = useState('files')
   const { additions, error } = useAdditions(chosen, isWrapped)
 
+  const isPicked = chosen.some(({ file }) => file?.webkitRelativePath) && !chosen.some(({ file }) => !file)
   const tops = new Set(chosen.map(({ path }) => path.split('/')[0]))
   const title = `Add ${tops.size === 1 ? [...tops][0] : counted(tops.size, 'item')}`
   const confirm = () =>
@@ -94,6 +95,7 @@ function AddDialog({ chosen }) {
         ${additions && html`<${Plan} additions=${additions} />`}
         ${tops.size > 1 && html`<${Option} label="Put them into one directory" hint="Otherwise each gets a CID of its own." checked=${isWrapped} onChange=${setWrapped} />`}
         ${isWrapped && html`<${Field} label="Label" value=${label} onChange=${setLabel} />`}
+        ${isPicked && html`<p class="quiet">A browser's picker skips empty directories. Dropping the directory here keeps them.</p>`}
         ${audience}
         <div class="buttons"><button class="main" disabled=${!additions} onClick=${confirm}>${isOpenPeer ? 'Add and make public' : 'Add'}</button></div>
       <//>

@@ -47,7 +47,7 @@ export function Follows({ words }) {
 }
 
 /** @type {(followed: FollowInfo, now: number) => unknown} */
-function row({ path, name, cid, updated, state, why }, now) {
+function row({ path, name, cid, updated, checked, state, why }, now) {
   const [tone, text] = states[state]
   const stop = async () => {
     await ask('follow/rm', { path })
@@ -60,7 +60,7 @@ function row({ path, name, cid, updated, state, why }, now) {
         <span class="name">
           ${name && cid ? html`<a href=${addressOfRef(cid)}>${path}</a>` : path}
           ${name !== path && html`<small>${name ?? 'A ticket'}</small>`}
-          <small>${updated && `Updated ${agoText(updated, now)}. `}${why && html`<${Message} text=${why} />`}</small>
+          <small>${updated && `Updated ${agoText(updated, now)}. `}${checked && `Last checked ${agoText(checked, now)}. `}${why && html`<${Message} text=${why} />`}</small>
         </span>
         <span class=${`state ${tone}`}>${text}</span>
         <${Act} run=${stop}>Stop following<//>

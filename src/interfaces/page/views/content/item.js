@@ -8,7 +8,9 @@ import { useAnswer } from '../../parts/answer.js'
 import { Copy } from '../../parts/copy.js'
 import { Icon } from '../../parts/icon.js'
 import { Message } from '../../parts/message.js'
+import { say, sayWrong } from '../../parts/notice.js'
 import { Preview } from '../../parts/preview.js'
+import { load } from '../../peer.js'
 import { to } from '../../place.js'
 import { sizeText } from '../../words.js'
 import { LinkButton } from '../links.js'
@@ -123,12 +125,17 @@ function Actions({ opened, isKept }) {
 
   const isDirectory = entry.type === 'directory'
   const address = addressOf(fileOf(opened), isDirectory ? { format: 'zip' } : { download: true })
+  const watchDownload = () => {
+    if (!isKept) say('The download continues as long as another peer delivers the content')
+    // A browser says only that a download has failed. Asking for one byte gets the reason.
+    if (entry.type === 'file' && entry.size) load(address, { most: 1, signal: undefined }).catch(sayWrong)
+  }
   // `get` takes a ticket only as a whole.
   const canSave = view.source !== 'ticket' || path.length === 0
 
   return html`
     <div class="buttons">
-      <a class="button main" href=${address} download><${Icon} name="download" />${isDirectory ? 'Download ZIP' : 'Download'}</a>
+      <a class="button main" href=${address} download onClick=${watchDownload}><${Icon} name="download" />${isDirectory ? 'Download ZIP' : 'Download'}</a>
       ${canSave && html`<${SaveButton} opened=${opened} />`}
       ${isKept && html`<${LinkButton} linkTo=${[view.fixedRef, ...path].join('/')} name=${name} />`}
     </div>
@@ -150,7 +157,7 @@ function Body({ opened, addressAt }) {
 
 const sourceNotes = {
   network: undefined,
-  outside: 'From the open network. Nothing stays here unless you pin or save it.',
+  outside: 'From the open network. Looking at it stores nothing here.',
   private: 'In a private folder. Do not give this CID to others.',
   ticket: 'From the owner of a ticket. It is not stored here, and nobody else can get it from this machine.',
 }

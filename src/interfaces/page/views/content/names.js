@@ -1,4 +1,4 @@
-// Names and IPNS keys with what they point to. Each can be moved to a pin.
+// Names and IPNS keys with what they point to. Each can be moved to a pin, or removed.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useCan, useIsOpenPeer } from '../../live.js'
@@ -12,6 +12,7 @@ import { say } from '../../parts/notice.js'
 import { ask } from '../../peer.js'
 import { sentence } from '../../words.js'
 import { addressOfRef, isAddress } from './addresses.js'
+import { KeyActions, RemoveButton } from './name-actions.js'
 import { Pages, PinName } from './pins.js'
 
 /** @typedef {import('../../../../api/names.ts').NameInfo} NameInfo */
@@ -59,6 +60,11 @@ function NameList({ words, onMove }) {
         <span class="name">${info.name}<${Target} value=${info.value} /></span>
         ${info.conflicts.length > 0 && html`<span class="state care">Conflicting values</span>`}
         <button onClick=${() => move(info)}>Move to a pin</button>
+        <${RemoveButton}
+          name=${info.name}
+          effect="Content that only this name keeps is then unpinned."
+          run=${() => ask('name/rm', { name: info.name, ifVersion: info.version })}
+        />
       </div>
     </li>
   `
@@ -97,7 +103,7 @@ function KeyList({ words, onMove }) {
           ${note && html`<small><${Message} text=${note} /></small>`}
           <${Copy} text=${name} what=${`IPNS name of ${key}`} />
         </span>
-        ${mayChange && html`<button onClick=${() => move(key)}>Move to a pin</button>`}
+        ${mayChange && html`<button onClick=${() => move(key)}>Move to a pin</button><${KeyActions} name=${key} />`}
       </div>
     </li>
   `

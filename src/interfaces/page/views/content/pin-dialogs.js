@@ -6,15 +6,16 @@ import { useCan } from '../../live.js'
 import { Act } from '../../parts/act.js'
 import { useAnswer } from '../../parts/answer.js'
 import { Dialog } from '../../parts/dialog.js'
-import { Field, Form } from '../../parts/fields.js'
+import { Field, Form, Option } from '../../parts/fields.js'
 import { Message } from '../../parts/message.js'
-import { say, sayWrong } from '../../parts/notice.js'
+import { say } from '../../parts/notice.js'
 import { AdminOnly, useRole } from '../../parts/roles.js'
 import { ask } from '../../peer.js'
 import { go, to } from '../../place.js'
-import { sentence } from '../../words.js'
+import { counted, sentence } from '../../words.js'
 import { LinkContents } from '../link-contents.js'
 
+/** @typedef {import('../../../../api/publishing.ts').Published} Published */
 /** @typedef {{ pin: import('../../../../api/overview.ts').ContentRow, onClose: () => void }} Props */
 
 /** @param {Props} props */
@@ -61,19 +62,28 @@ export function CopiesDialog({ pin, onClose }) {
 
 /** @param {Props} props */
 export function PublishDialog({ pin, onClose }) {
-  /** @type {{ value?: import('../../../../api/publishing.ts').Published, error?: Error }} */
+  /** @type {{ value?: Published, error?: Error }} */
   const { value: preview, error } = useAnswer('publish', { ref: pin.cid, dryRun: true })
+  const [obstacle, setObstacle] = useState('')
+  const name = pin.label ?? 'this pin'
 
   const publish = async () => {
-    const { cid, note } = await ask('publish', { ref: pin.cid, ifCid: preview?.cid })
-    if (note) sayWrong({ message: `Published, but ${note}` })
-    else say(cid === pin.cid ? 'Published' : `Published as ${cid}, without the hidden files`)
-    onClose()
+    const { note } = await ask('publish', { ref: pin.cid, ifCid: preview?.cid })
+    if (note) setObstacle(note)
+    else onClose()
   }
 
+  if (obstacle)
+    return html`
+      <${Dialog} title="Published, but others may not get it yet" onClose=${onClose}>
+        <p role="status"><${Message} text=${obstacle} /></p>
+        <p>The settings for publishing are also in <a href=${to('settings')}>Settings</a>, under “All other settings”.</p>
+      <//>
+    `
+
   return html`
-    <${Dialog} title=${`Publish ${pin.label ?? 'this'}?`} onClose=${onClose}>
-      <p>Anyone in the open IPFS network can then fetch it, and keep it even after you unpublish it.</p>
+    <${Dialog} title=${`Publish ${name}?`} onClose=${onClose}>
+      <p>Anyone in the open IPFS network may then fetch it, and keep it even after you unpublish it.</p>
       ${error && html`<p class="wrong" role="alert"><${Message} text=${error.message} /></p>`}
       ${!error && !preview && html`<p class="quiet" role="status">Checking what it contains …</p>`}
       ${preview?.contents && html`<${LinkContents} contents=${preview.contents} />`}
@@ -87,21 +97,38 @@ export function RemoveDialog({ pin, onClose }) {
   const hasTrash = useCan()('pin/restore')
   const name = pin.label ?? 'this pin'
 
+  // A link keeps its content, and goes on showing it after the pin has ended.
+  /** @type {{ value?: import('../../../../api/links.ts').LinkInfo[], isLoading: boolean }} */
+  const { value: allLinks = [], isLoading } = useAnswer('link/ls')
+  const links = allLinks.filter(({ ref }) => ref.split('/').includes(pin.cid))
+  const [revokes, setRevokes] = useState(true)
+
   const remove = async () => {
-    const { final, note } = await ask('pin/rm', { ref: pin.cid })
-    const undo = { text: 'Undo', run: () => ask('pin/restore', { ref: pin.cid }).catch(sayWrong) }
+    const { final, note } = await ask('pin/rm', { ref: pin.cid }).catch((error) => explainNamed(error, pin))
+    if (revokes) for (const { url } of links) await ask('link/rm', { link: url })
+
+    const undo = { text: 'Undo', run: () => ask('pin/restore', { ref: pin.cid }) }
     say(note ? sentence(note) : `Removed ${name}`, final ? {} : { action: undo })
     go(to('content'))
   }
 
   const effect = hasTrash
-    ? 'It goes to the trash on all your machines, from which you can restore it for 7 days.'
-    : 'This machine has no trash. Unless another peer has the content, it is lost for good.'
+    ? 'It goes to the trash on all your machines, from which you can restore it for 7 days. Links that another machine has made go on showing it.'
+    : 'This machine has no trash. Unless another peer has pinned the content, it is lost for good.'
 
   return html`
     <${Dialog} title=${`Remove ${name}?`} onClose=${onClose}>
       <p>${effect}</p>
-      <div class="buttons"><${Act} class="danger" run=${remove}>${hasTrash ? 'Move to the trash' : 'Remove for good'}<//></div>
+      ${links.length > 0 && html`<${Option} label=${`Revoke its ${counted(links.length, 'link')}`} hint="Otherwise visitors can still download it." checked=${revokes} onChange=${setRevokes} />`}
+      <div class="buttons"><${Act} class="danger" disabled=${isLoading} run=${remove}>${hasTrash ? 'Move to the trash' : 'Remove for good'}<//></div>
     <//>
   `
+}
+
+/** @type {(error: Error & { code?: string }, pin: Props['pin']) => never} */
+function explainNamed(error, pin) {
+  const isOfPublication = pin.public && pin.places !== undefined
+  if (error.code !== 'STILL_NAMED' || isOfPublication) throw error
+
+  throw new Error('a name or an IPNS key points to it. Move or remove that first, under “Names”')
 }

@@ -139,6 +139,7 @@ const unfinishedShownMax = 100
 function unfinishedRow({ cid, ref = cid, label, size, fetched = 0, state, why }) {
   const amount = size ? `${sizeText(fetched)} of ${sizeText(size)}` : sizeText(fetched)
   const hasFailed = state === 'failed'
+  const progress = fetched === 0 ? 'Looking for it' : amount
 
   return html`
     <li key=${ref}>
@@ -147,7 +148,7 @@ function unfinishedRow({ cid, ref = cid, label, size, fetched = 0, state, why })
         <span class="name">
           <span class="cut">${label ?? ref}</span>
           ${size && !hasFailed ? html`<progress aria-label="Fetched" max=${size} value=${fetched}></progress>` : undefined}
-          <small>${hasFailed ? 'Given up' : amount}. ${why && html`<${Message} text=${why} />`}</small>
+          <small>${hasFailed ? 'Given up' : progress}. ${why && html`<${Message} text=${why} />`}</small>
         </span>
         <${Act} run=${() => ask('pin/rm', { ref })}>${hasFailed ? 'Dismiss' : 'Cancel'}<//>
       </div>

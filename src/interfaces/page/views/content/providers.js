@@ -12,6 +12,10 @@ import { useStreamed } from './streamed.js'
 
 const providersMax = 50
 
+const announced = 'Has announced it, and may be offline'
+const partial = 'Has at least its first block'
+const evidenceTexts = { own: partial, peers: partial, ring: 'Was chosen to keep it', dht: announced, hub: announced }
+
 /** Returns a function that names a member, this machine, or else nothing. */
 export function useMachineNames() {
   /** @type {MemberInfo[]} */
@@ -45,15 +49,15 @@ function Search({ view }) {
   const { items, isOver, isCut, error } = useStreamed('browse/providers', { view }, { most: providersMax })
   const machineName = useMachineNames()
 
-  const row = (/** @type {Found} */ { peerId, addresses }) => html`
+  const row = (/** @type {Found} */ { peerId, addresses, via }) => html`
     <li key=${peerId}>
-      <span class="name">${machineName(peerId) ?? html`<span class="key">${peerId}</span>`}<small class="cut">${addresses[0]}</small></span>
+      <span class="name">${machineName(peerId) ?? html`<span class="key">${peerId}</span>`}<small>${evidenceTexts[via]}</small><small class="cut">${addresses[0]}</small></span>
     </li>
   `
   const count = `${isCut ? 'More than ' : ''}${counted(items.length, 'provider')}`
 
   return html`
     ${items.length > 0 && html`<ul class="findings">${items.map(row)}</ul>`}
-    <p class="quiet" role="status">${isOver ? `${count} found.` : 'Searching …'} ${error && html`<${Message} text=${error.message} />`}</p>
+    <p class="quiet" role="status">${isOver ? `${count} found. A provider is no proof of a whole copy.` : 'Searching …'} ${error && html`<${Message} text=${error.message} />`}</p>
   `
 }

@@ -60,7 +60,9 @@ function SaveDialog({ opened, onClose }) {
     const args = { ...requestOf(opened, { follows }), output: `${directory}/${name.trim()}` }
     const options = { signal: controller.signal, onProgress: setProgress }
     /** @type {any} */
-    const got = await follow('get', args, options).finally(() => setProgress(undefined))
+    const got = await follow('get', args, options)
+      .catch(explainExisting)
+      .finally(() => setProgress(undefined))
     const { path, snapshot } = got
 
     const following = snapshot ? '. The ticket is for fixed content, so it will not change' : ', and kept current'
@@ -77,6 +79,12 @@ function SaveDialog({ opened, onClose }) {
       <div class="buttons"><${Act} class="main" disabled=${!directory} run=${save}>Save here<//></div>
     <//>
   `
+}
+
+/** @param {Error & { code?: string }} error */
+function explainExisting(error) {
+  if (error.code !== 'TARGET_EXISTS') throw error
+  throw new Error('something else has this name there; choose another')
 }
 
 /** @param {{ progress: Progress }} props */

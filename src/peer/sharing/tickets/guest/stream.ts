@@ -17,6 +17,12 @@ import { Reporter } from './reporter.ts'
 import { localNameOf } from './target.ts'
 import { type GuestDeps, Visit } from './visit.ts'
 
+export interface Delivery {
+  doneBytes: number
+  /** How many entries the guest could not take. */
+  refused?: number
+}
+
 export interface TicketContent {
   root: CID
   name: string
@@ -26,8 +32,8 @@ export interface TicketContent {
   signal: AbortSignal
   /** Reports the progress to the caller and the sender. */
   onProgress: Reporter['onProgress']
-  /** Tells the sender that all has arrived. */
-  finish(doneBytes: number): Promise<unknown>
+  /** Tells the sender what has arrived in the end. */
+  finish(delivery: Delivery): Promise<unknown>
 }
 
 export type TicketOptions = Omit<CatOptions, 'offset' | 'length'>
@@ -55,7 +61,7 @@ export async function* readByTicket<T>(
       blocks: withoutStoring(download.content),
       signal: download.signal,
       onProgress: reporter.onProgress,
-      finish: (doneBytes) => reporter.finish({ doneBytes }),
+      finish: (delivery) => reporter.finish(delivery),
     })
   } catch (error) {
     download.explain(error)
@@ -85,7 +91,7 @@ async function* fileOfTicket(
     onProgress({ phase: 'fetching', done, total, unit: 'bytes' })
   }
 
-  if (done === total) await finish(done)
+  if (done === total) await finish({ doneBytes: done })
 }
 
 function withoutStoring(content: BlockReader): BlockReader {
