@@ -48,11 +48,8 @@ test('a member asks outside only with `public`, and that leaves nothing behind',
   assert.equal(isStored(peer, cid), false)
 
   // An interrupted `get` would keep its blocks for a later attempt.
-  const stop = new AbortController()
-  const reading = peer.browse.read(view, 'a.txt', { signal: stop.signal })[Symbol.asyncIterator]()
-  await reading.next()
-  stop.abort()
-  await assert.rejects(reading.next())
+  await author.close()
+  await assert.rejects(text(peer.browse.read(view, 'a.txt', { signal: AbortSignal.timeout(500) })))
 
   const { outside } = depsOf(peer)
   await peer.close()

@@ -38,7 +38,8 @@ export interface OutsideDeps extends Pick<OnlineDeps, 'home' | 'outside' | 'link
 
 interface OwnStore {
   store: Store
-  unfinished: UnfinishedFetch
+  /** Undefined if nothing is kept for another attempt. */
+  unfinished: UnfinishedFetch | undefined
 }
 
 export interface Outside extends AsyncDisposable {
@@ -121,9 +122,11 @@ async function openOwnStore(deps: OutsideDeps, scope: Scope): Promise<OwnStore> 
 
   const { directory, release } = outside.claim(purpose ?? 'looking')
   let keeps = false
-  scope.defer(() => release({ keeps: keeps && purpose !== undefined }))
+  scope.defer(() => release({ keeps }))
 
   const store = scope.use(await openStore({ linksOf, clock, random, log }, { directory }))
+  if (purpose === undefined) return { store, unfinished: undefined }
+
   // What an earlier fetch has left stays if this one fails before it begins.
   keeps = !store.isEmpty
   const end: UnfinishedFetch['end'] = async (outcome) => {
@@ -160,8 +163,8 @@ function outsideOver(
     }
 
     const signal = AbortSignal.any([full.signal, ...(options.signal ? [options.signal] : [])])
-    const resumable = new ResumableFetch({ beginFetch: () => unfinished }, { root, lease, signal })
-    resumable.begin()
+    const resumable = unfinished && new ResumableFetch({ beginFetch: () => unfinished }, { root, lease, signal })
+    resumable?.begin()
     return new OnlineContent(store, () => exchange.session(root, lease, { hints, signal, onProgress }), { resumable })
   }
 
