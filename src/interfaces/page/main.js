@@ -13,10 +13,10 @@ import { useErrorBoundary, useLayoutEffect } from 'preact/hooks'
 import { DeviceDoor, enterDevice } from './device-door.js'
 import { useCan, useLive, watch } from './live.js'
 import { Connection, Frame } from './parts/frame.js'
+import { onDemand } from './parts/on-demand.js'
 import { enter, isDevicePage, keyInAddress, pass } from './peer.js'
 import { usePlace } from './place.js'
 import { Activity } from './views/activity.js'
-import { Content } from './views/content.js'
 import { Devices } from './views/devices.js'
 import { Folders } from './views/folders.js'
 import { Home } from './views/home.js'
@@ -26,6 +26,8 @@ import { Peers } from './views/peers.js'
 import { Search } from './views/search.js'
 import { Settings } from './views/settings.js'
 import { showBidiControls } from './visible-text.js'
+
+const Content = onDemand(async () => (await import('./views/content.js')).Content)
 
 /**
  * In navigation order. A view gets the remaining path segments as `names`, and the query string as `query`. It is

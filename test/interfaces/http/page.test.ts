@@ -82,22 +82,34 @@ test('the page is small, and loads resources and scripts only from its own origi
   assert.ok(policy.includes(`script-src 'self' 'sha256-${createHash('sha256').update(map).digest('base64')}';`))
   assert.match(policy, /default-src 'none'.*img-src 'self' blob:;/)
   const { imports } = JSON.parse(map) as { imports: Record<string, string> }
-  const waiting = [...text.matchAll(/(?:src|href)="(\/page\/[^"]+)"/g)].map(([, path]) => path!)
   const sizes = new Map<string, number>()
-  for (let path = waiting.pop(); path; path = waiting.pop()) {
-    if (sizes.has(path)) continue
-    const file = await fetch(server.address + path)
-    assert.equal(file.status, 200, path)
-    const code = await file.text()
-    // As sent: `fetch` accepts gzip, as every browser does.
-    sizes.set(path, Number(file.headers.get('content-length') ?? Buffer.byteLength(code)))
-    if (!path.endsWith('.js')) continue
-    // TypeScript files are named only in JSDoc types, which browsers do not load.
-    for (const [, name = ''] of code.matchAll(/\b(?:from|import)\s*\(?["']([^"'\n]+)["']/g))
-      if (!name.endsWith('.ts')) waiting.push(imports[name] ?? new URL(name, `http://x${path}`).pathname)
+  const onDemand: string[] = []
+
+  /** The bytes of these files and their imports, apart from those loaded before and the views loaded on demand. */
+  async function load(waiting: string[]): Promise<number> {
+    let bytes = 0
+    for (let path = waiting.pop(); path; path = waiting.pop()) {
+      if (sizes.has(path)) continue
+      const file = await fetch(server.address + path)
+      assert.equal(file.status, 200, path)
+      const code = await file.text()
+      // As sent: `fetch` accepts gzip, as every browser does.
+      sizes.set(path, Number(file.headers.get('content-length') ?? Buffer.byteLength(code)))
+      bytes += sizes.get(path)!
+      if (!path.endsWith('.js')) continue
+      // TypeScript files are named only in JSDoc types, which browsers do not load.
+      for (const [, call, name = ''] of code.matchAll(/\b(?:from|import)\s*(\()?["']([^"'\n]+)["']/g)) {
+        const list = call && path === '/page/main.js' ? onDemand : waiting
+        if (!name.endsWith('.ts')) list.push(imports[name] ?? new URL(name, `http://x${path}`).pathname)
+      }
+    }
+    return bytes
   }
-  const all = [...sizes.values()].reduce((sum, size) => sum + size, 0)
-  assert.ok(sizes.size > 10 && all < 250_000, `${all} bytes in ${sizes.size} files`)
+
+  const atStart = await load([...text.matchAll(/(?:src|href)="(\/page\/[^"]+)"/g)].map(([, path]) => path!))
+  assert.ok(sizes.size > 10 && atStart < 250_000, `${atStart} bytes in ${sizes.size} files`)
+  const later = await load(onDemand)
+  assert.ok(later > 0 && later < 50_000, `${later} bytes on demand`)
 })
 
 test('nothing beside the files of the page is served', async () => {
