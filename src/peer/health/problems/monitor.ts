@@ -2,10 +2,12 @@
 // content has too few copies, and what other members have reported. It checks on events and at deadlines, and passes
 // each list to the alerts. A problem is a condition that needs a person. A lack is a shortage of copies that becomes a
 // problem if it lasts, and a lapse is a protection that has ended, such as an off-site copy.
+
 import type { Abortable } from '../../../base/abort.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import type { Finding } from '../../findings/causes.ts'
 import { lockedHere } from '../../ground/folders/locked.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import type { Observer } from '../../node/observer.ts'
@@ -167,7 +169,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
    * member.
    */
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
-    const { store, config, clock } = this.#deps
+    const { store, config } = this.#deps
     const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
     const mounts = this.#deps.mounts().all()
     const mountInfos = mounts.map(({ info }) => info)
@@ -175,11 +177,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const copies = await safetyFacts(online, own, options)
     const hasLooseBlocks = !store.loose.isEmpty
 
-    const [lapses, ofIpns] = await Promise.all([
-      this.#lapses.find(online, options),
-      ipnsFindings({ components: online.components, store, clock }, options),
-    ])
-    lapses.push(...ofIpns)
+    // No member answers a machine that is not admitted, so each query would wait for its deadline.
+    const lapses = copies.exclusion ? [] : await this.#askForLapses(online, options)
     const hasIncompleteLock = lockedHere(online.components).some(({ incomplete }) => incomplete)
     if (hasIncompleteLock) lapses.push({ cause: 'lock' })
 
@@ -188,6 +187,16 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#updateLacks(online, facts)
 
     return facts
+  }
+
+  async #askForLapses(online: Online, options: Abortable): Promise<Finding[]> {
+    const { store, clock } = this.#deps
+    const [lapses, ofIpns] = await Promise.all([
+      this.#lapses.find(online, options),
+      ipnsFindings({ components: online.components, store, clock }, options),
+    ])
+
+    return [...lapses, ...ofIpns]
   }
 
   #absenceFacts(

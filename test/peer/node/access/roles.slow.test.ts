@@ -1,5 +1,6 @@
 // Changing roles and leaving, on real peers: which key a machine has afterwards, and what is refused.
 import assert from 'node:assert/strict'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { mkdirSync, rmdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import test from 'node:test'
@@ -110,7 +111,7 @@ test('a machine that has left has no role, and can come back with another', asyn
   assert.equal((await secretsAt(ben)).current.kind, 'member')
 })
 
-test('of two admins who demote each other while apart one stays, and an overruled machine says so', async () => {
+test('of two admins who demote each other while apart one stays, and an overruled machine says so', async (t) => {
   await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'admin' })
@@ -124,6 +125,19 @@ test('of two admins who demote each other while apart one stays, and an overrule
   await ann.peer.connect(ben.peer.identity().addresses[0])
   await eventually('ben is a member', async () => (await memberAt(ben, ben.id)).role === 'member')
   await eventually('cleo knows', async () => /not admitted/.test((await cleo.peer.status()).safety.message))
+
+  // No member would answer, so its status must not wait for a listing.
+  const inStatus = new AsyncLocalStorage()
+  const { records } = cleo.peer.rpc.deps.needOnline().components
+  const list = records.list.bind(records)
+  const listed = []
+  t.mock.method(records, 'list', (prefix, options) => {
+    if (inStatus.getStore()) listed.push(prefix)
+    return list(prefix, options)
+  })
+  await inStatus.run(true, () => cleo.peer.status())
+  assert.deepEqual(listed, [])
+
   assert.ok((await Array.fromAsync(cleo.peer.doctor())).some(({ ok, message }) => !ok && /not admitted/.test(message)))
   await assert.rejects(cleo.peer.invite(), refusal(/not admitted/))
   await cleo.peer.join((await ann.peer.invite({ role: 'member' })).line)
