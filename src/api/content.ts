@@ -210,7 +210,7 @@ export const contentOperations = {
   }),
   addFilesPreview: operation({
     path: 'add/files/preview',
-    summary: 'Say what `add/files` would leave out; only the ignore files need their content',
+    summary: 'Say what `add/files` would omit; only the ignore files need their content',
     allows: 'write',
     positional: packedFiles,
     body: 'files',

@@ -299,6 +299,7 @@ async function keepsOneCopy(peer) {
 /** The operations that change something and delete no data. */
 const deleteNothing = `pinRestore publish publishAll provide unpublish send sendTo follows.remove connect invite
   friendPreview join joinPreview stop ui importKubo wait setup names.policy names.publish
+  addFiles addFilesPreview browse.open
   ipns.create ipns.import ipns.export ipns.restore keys.create keys.list keys.keep links.create
   deny.add deny.remove deny.import kits.create kits.check kits.confirm kits.restore overview.setup overview.settings alerts.dismiss alerts.test
   service.status service.install service.remove disks.add mounts.add mounts.remove
