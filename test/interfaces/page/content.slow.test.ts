@@ -1,15 +1,17 @@
 // The Content view in a browser: adding, finding, opening and managing content, and what it must not allow.
 import assert from 'node:assert/strict'
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import sharp from 'sharp'
 import { serveDevices } from '../../../src/interfaces/http/devices/serve.ts'
+import { homesFor } from '../../network/open/homes.ts'
 import { withAuthor } from '../../peer/public/follow/author.ts'
 import { until } from '../../twins/until.ts'
-import { noBrowser, open as openPeer, phone, Viewer } from './browser.ts'
+import { noBrowser, noChromium, open as openPeer, phone, Viewer } from './browser.ts'
 import { driverOf } from './driver.ts'
 
 const skip = noBrowser
@@ -45,7 +47,9 @@ async function lookAtContent(viewer, story, options = {}) {
   return { page, errors, toList, open, enter, download, ...driverOf(page, story) }
 }
 
-test('a member adds a directory, browses it, manages its pin and gives it a name', { skip }, async () => {
+test('a member adds a directory, browses it, manages its pin and gives it a name', {
+  skip: noChromium('choosing a directory'),
+}, async () => {
   await using viewer = await Viewer.open()
   await using _attic = await viewer.neighbour('attic')
   const { peer } = viewer
@@ -285,7 +289,9 @@ test("a member opens a stranger's name only by choice, and follows it; a ticket 
   await sending.return()
 })
 
-test('an open peer says that dropped files will be public, and shows its unfinished downloads', { skip }, async (t) => {
+test('an open peer says that dropped files will be public, and shows its unfinished downloads', {
+  skip: noChromium('a drop'),
+}, async (t) => {
   const { author, publish } = await withAuthor(t)
   const theirs = await publish({ 'data.csv': 'a,b' })
   await using viewer = await Viewer.open({ settings: { network: 'open', bootstrap: author.identity().addresses } })
@@ -298,13 +304,9 @@ test('an open peer says that dropped files will be public, and shows its unfinis
     'two/.key': 'x',
   })
   const data = { items: [], files: ['one.txt', 'two'].map((name) => join(files, name)), dragOperationsMask: 1 }
-  if (page.context().browser().browserType().name() === 'chromium') {
-    const session = await page.context().newCDPSession(page)
-    for (const type of ['dragEnter', 'dragOver', 'drop'])
-      await session.send('Input.dispatchDragEvent', { type, x: 700, y: 500, data })
-  } else {
-    await page.locator('input[webkitdirectory]').setInputFiles(files)
-  }
+  const session = await page.context().newCDPSession(page)
+  for (const type of ['dragEnter', 'dragOver', 'drop'])
+    await session.send('Input.dispatchDragEvent', { type, x: 700, y: 500, data })
   await sees('This will be public')
   await sees('1 hidden, ignored or private item is left out')
   await check('add')
@@ -340,4 +342,34 @@ test('an open peer says that dropped files will be public, and shows its unfinis
   await press('Choose')
   await sees(/^site now points to/)
   assert.notEqual((await Array.fromAsync(peer.ipns.list()))[0].value, null)
+})
+
+test('chosen files become one directory, and a followed ticket keeps a directory current', { skip }, async (t) => {
+  await using viewer = await Viewer.open()
+  const { page, errors, press, sees, open, toList } = await lookAtContent(viewer, 'wrapped')
+  const top = await writeTree(join(viewer.directory, 'loose'), { 'a #1.txt': 'a', 'empty.txt': '', 'sea.png': picture })
+  const { cid } = await viewer.peer.add(top, { onlyHash: true })
+
+  await page.locator('input[multiple]').setInputFiles((await readdir(top)).map((name) => join(top, name)))
+  await page.getByLabel('Put them into one directory').check()
+  await page.getByLabel('Label', { exact: true }).fill('bundle')
+  await press(/^Add$/)
+  assert.equal(await page.getByLabel('CID of bundle').inputValue(), cid)
+
+  const owner = await (await homesFor(t)).start('owner')
+  await owner.folders.create('minutes')
+  await owner.folders.put('minutes', 'may.txt', 'May')
+  await open((await owner.links.create('minutes', { ticket: true })).ticket)
+  await press('Save or follow')
+  await page.getByLabel('Directory', { exact: true }).fill(viewer.directory)
+  await page.keyboard.press('Enter')
+  await page.getByLabel('Follow it').check()
+  await press('Save here')
+  await sees(/and kept current/)
+  await toList('followed')
+  await sees('A ticket')
+
+  await owner.folders.put('minutes', 'june.txt', 'June')
+  await until('the new file arrives', () => existsSync(join(viewer.directory, 'minutes', 'june.txt')))
+  assert.deepEqual(errors, [])
 })

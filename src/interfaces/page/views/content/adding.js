@@ -1,6 +1,6 @@
 // Adding content: the buttons that choose files, the question before anything is stored, and the progress with the CIDs.
 import { html } from 'htm/preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { useIsOpenPeer } from '../../live.js'
 import { Copy } from '../../parts/copy.js'
 import { Dialog } from '../../parts/dialog.js'
@@ -53,7 +53,8 @@ export function AddButtons() {
 function useAdditions(chosen, isWrapped) {
   const [state, setState] = useState(/** @type {{ additions?: Addition[], error?: Error }} */ ({}))
 
-  useEffect(() => {
+  // A layout effect, so that the plan for the earlier choice cannot be confirmed after the choice has changed.
+  useLayoutEffect(() => {
     let isCurrent = true
     setState({})
 

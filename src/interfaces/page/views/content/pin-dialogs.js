@@ -98,8 +98,8 @@ export function RemoveDialog({ pin, onClose }) {
   const name = pin.label ?? 'this pin'
 
   // A link keeps its content, and goes on showing it after the pin has ended.
-  /** @type {{ value?: import('../../../../api/links.ts').LinkInfo[], isLoading: boolean }} */
-  const { value: allLinks = [], isLoading } = useAnswer('link/ls')
+  /** @type {{ value?: import('../../../../api/links.ts').LinkInfo[], error?: Error, isLoading: boolean }} */
+  const { value: allLinks = [], error, isLoading } = useAnswer('link/ls')
   const links = allLinks.filter(({ ref }) => ref.split('/').includes(pin.cid))
   const [revokes, setRevokes] = useState(true)
 
@@ -119,6 +119,7 @@ export function RemoveDialog({ pin, onClose }) {
   return html`
     <${Dialog} title=${`Remove ${name}?`} onClose=${onClose}>
       <p>${effect}</p>
+      ${error && html`<p class="wrong" role="alert">A link may go on showing it, since the links cannot be listed. <${Message} text=${error.message} /></p>`}
       ${links.length > 0 && html`<${Option} label=${`Revoke its ${counted(links.length, 'link')}`} hint="Otherwise visitors can still download it." checked=${revokes} onChange=${setRevokes} />`}
       <div class="buttons"><${Act} class="danger" disabled=${isLoading} run=${remove}>${hasTrash ? 'Move to the trash' : 'Remove for good'}<//></div>
     <//>
