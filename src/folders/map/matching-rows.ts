@@ -1,5 +1,6 @@
 // Finds the rows at any depth of a folder's map that pass a test. After the first search it reads only what has changed.
 import type { CID } from 'multiformats/cid'
+import { missingBlock } from '../../base/failures.ts'
 import type { Nodes } from './nodes.ts'
 import { isShown } from './shown.ts'
 import type { Row } from './types.ts'
@@ -57,15 +58,24 @@ export class MatchingRows {
 
   /** The matches by path. `tree` has the rows of the folder's top directory. */
   async in(nodes: Nodes, tree: CID | undefined): Promise<ReadonlyMap<string, Row>> {
-    const last = this.#last
+    const last = await this.#baseFor(nodes, tree)
 
     const rows = await this.#updated(nodes, last, tree).catch((error: unknown) => {
       if (last === nothing) throw error
-      // Garbage collection may have deleted the nodes of the last tree.
+      // A garbage collection that is still running may have deleted some nodes of the last tree.
       return this.#updated(nodes, nothing, tree)
     })
     this.#last = { tree, rows }
     return rows
+  }
+
+  /** The last search, unless its tree has been collected: a reader would ask other machines for it until a timeout. */
+  async #baseFor(nodes: Nodes, tree: CID | undefined): Promise<Found> {
+    const last = this.#last
+    if (!last.tree || last.tree.equals(tree)) return last
+
+    const root = await nodes.getLocal(last.tree).catch(missingBlock)
+    return root ? last : nothing
   }
 
   async #updated(nodes: Nodes, earlier: Found, tree: CID | undefined): Promise<ReadonlyMap<string, Row>> {

@@ -33,14 +33,17 @@ export interface FolderView extends MapView {
 
 type FolderReader = BlockReader & { fetchDag(cid: CID, options?: Abortable): Promise<void> }
 
-/** `localRules` are those of this machine's directory, as `rulesText` gives them. Throws FOLDER_PAUSED. */
+/**
+ * `localRules` are those of this machine's directory, as `rulesText` gives them. `local` reads only the folder's blocks
+ * that are stored here. Throws FOLDER_PAUSED.
+ */
 export async function folderViewOf(
   reader: FolderReader,
   top: Directory | undefined,
-  { localRules, ruleCache }: { localRules: string; ruleCache: RuleCache },
+  { localRules, ruleCache, local }: { localRules: string; ruleCache: RuleCache; local: BlockReader },
   options: Abortable,
 ): Promise<FolderView> {
-  const nodes = new Nodes({ reader, writer: discardingWriter }, options)
+  const nodes = new Nodes({ reader, local, writer: discardingWriter }, options)
   const fetchDag = (cid: CID): Promise<void> => reader.fetchDag(cid, options)
   const source = { reader, fetchDag, nodes, state: { ...emptyState, top }, ruleCache }
   const lookup = new StateLookup(source, '', { isComplete: true })

@@ -217,7 +217,8 @@ export class SharingGate {
     const localRules = open ? savedRulesOf(this.#deps.store.table('folders'), open.options.id) : ''
     const ruleCache = this.#ruleCaches.get(folder) ?? new RuleCache()
     this.#ruleCaches.set(folder, ruleCache)
-    return await folderViewOf(reader, top, { localRules, ruleCache }, { signal })
+    const local = open?.store ?? this.#deps.store
+    return await folderViewOf(reader, top, { localRules, ruleCache, local }, { signal })
   }
 
   /** What this machine's directory has at a path of a folder, and the folder does not. */
