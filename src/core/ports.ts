@@ -161,6 +161,8 @@ export interface LeaseOptions {
   isLasting?: boolean
   /** The blocks may be acknowledged without a pin, so automatic garbage collections keep them for a day. */
   isUnpinned?: boolean
+  /** The blocks are only for the holder of a link, so an open peer withholds each as it is written. */
+  isForLink?: boolean
   /** Decides whether each new block fits, and the store then frees no space for it. A writer waits for its promise. */
   beforeWrite?: ((sizeBytes: number) => Promise<unknown> | undefined) | undefined
 }
@@ -228,11 +230,16 @@ export interface HeldCount {
 }
 
 /** Writes blocks to the store and makes them durable in batches. Disposing of it discards those not yet durable. */
+export interface PutOptions extends Abortable {
+  /** The bytes were read from this machine by their CID, so nobody has shown that they have them. */
+  isCopy?: boolean
+}
+
 export interface BlockWriter extends AsyncDisposable {
   /** Lends a buffer for a block that will be put; undefined if none is free. The caller holds one reference. */
   lend?(sizeBytes: number): LentMemory | undefined
   /** Adds a block, which is durable after `flush`. Waits while too many bytes are in flight. Throws STORE_FULL. */
-  put(block: Block, options?: Abortable): Promise<void>
+  put(block: Block, options?: PutOptions): Promise<void>
   /** Adds a block whose bytes stay in the user's file. It counts as present for pins, and is collected like others. */
   putReference(block: Block, reference: BlockReference, options?: Abortable): Promise<void>
   /** Records only a location of a block (see References), whether or not the store has a copy. */

@@ -71,6 +71,10 @@ export interface RootEdit {
   label?: string | undefined
   /** For a pin that only names keep: the edit leaves a pin alone that was made in any other way. */
   isForNames?: boolean | undefined
+  /** For a pin outside a cluster: the edit makes or ends only this request of the Pinning Service API. */
+  request?: string | undefined
+  /** The pin ends because a newer version has replaced it, and not because its content is unwanted. */
+  isReplaced?: boolean | undefined
   /** For a pin outside a cluster: when it ends, unless it is pinned for longer already. Without one it never does. */
   expiry?: Expiry | undefined
   /** The release of a pin takes effect only if the pin still expires at this time. */
@@ -92,6 +96,8 @@ export interface RootsChange extends Deferrable {
   subject?: string | undefined
   /** If set, pinning a CIDv1 whose CIDv0 is pinned (or the reverse) leaves both pinned, instead of replacing one. */
   keepsOtherVersion?: boolean | undefined
+  /** Set for a local pin, whose requests stay. A cluster has those in its records, so its edits end the local ones. */
+  keepsRequests?: boolean | undefined
   rows?: PreparedRows | undefined
   /** A writer to flush. Its last blocks are committed in the same transaction, unless the change is deferred. */
   writer?: Pick<BlockWriter, 'flush'> | undefined

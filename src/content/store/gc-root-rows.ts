@@ -13,6 +13,8 @@ export interface Pin {
   hasBothVersions?: true
   /** If set, only names keep this pin, and it ends with the last of them. */
   isForNames?: true
+  /** If set, only requests of the Pinning Service API keep this pin, and it ends with the last of them. */
+  isForRequests?: true
   /** Wall time, milliseconds since 1970. */
   addedMs: number
 }
@@ -25,7 +27,7 @@ export const namedRootPrefix = 0
 export const unfinishedRootPrefix = 'unfinished/'
 
 /** What a root keeps. Releases before 0.6.0 read `bothVersions` as `dag`, and those before 0.7.0 `forNames`. */
-export const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3, forNames: 4 }
+export const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3, forNames: 4, forRequests: 5 }
 
 export function encodePin(cid: CID, kind: number, addedMs: number): Uint8Array {
   return Buffer.concat([varintBytes(kind), varintBytes(addedMs), cid.bytes])
@@ -45,6 +47,7 @@ export function parsePin(value: Uint8Array): Pin {
   const pin: Pin = { cid, recursive: kind !== kinds.block, addedMs }
   if (kind === kinds.bothVersions) pin.hasBothVersions = true
   if (kind === kinds.forNames) pin.isForNames = true
+  if (kind === kinds.forRequests) pin.isForRequests = true
   if (kind === kinds.metadata) pin.metadataOnly = true
   return pin
 }

@@ -5,12 +5,14 @@
 // Other components also keep named roots here, one root per name. Those are not pins. Every release or replacement goes
 // through `change`, with a reason; src/core/roots.ts has the rules. A *guard* is a callback that sees a release first,
 // and can delay or refuse it. Releases of content are recorded in the copy log.
+
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { CopyLog } from '../../core/copy-log.ts'
 import { limits } from '../../core/limits.ts'
+import type { PreparedRows } from '../../core/ports.ts'
 import { type Guard, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../../core/roots.ts'
 import type { Catalog } from './catalog.ts'
 import { type ExistingRoot, isNamedRoot, keepsContent, logEventsOf, requirePermitted } from './gc-root-releases.ts'
@@ -27,6 +29,7 @@ import {
 import { laterExpiry, PinExpiries } from './pin-expiries.ts'
 import { PinLabels } from './pin-labels.ts'
 import { PinPaths } from './pin-paths.ts'
+import { PinRequestTags } from './pin-requests.ts'
 import { CatalogTable } from './table.ts'
 
 /** A pin or a named root, as garbage collection sees it. */
@@ -43,6 +46,16 @@ interface ListOptions {
   except?: (cid: Uint8Array) => boolean
 }
 
+/** What the follower of the pins does for one edit. */
+export interface FollowedChange {
+  /** Written in the edit's transaction. */
+  rows: PreparedRows | undefined
+  /** `change` waits for it after the commit. */
+  afterwards(): Promise<void>
+}
+
+type PinKeeping = Pick<RootsChange, 'keepsOtherVersion' | 'keepsRequests'>
+
 /** How long a name may take to be set once its content is pinned. */
 const namingMs = 60_000
 
@@ -50,6 +63,9 @@ export class GcRoots extends NamedRoots {
   readonly log: CopyLog
   readonly expiries: PinExpiries
   readonly paths: PinPaths
+  readonly requests: PinRequestTags
+  /** Called before each edit of a pin. */
+  follow = (_edit: RootEdit, _pin: CID): FollowedChange | undefined => undefined
   /** Emits the CID of each pin, and the name of each other root, that `change` has set or released. */
   readonly edited: Listeners<CID | string>
   readonly #catalog: Catalog
@@ -73,6 +89,7 @@ export class GcRoots extends NamedRoots {
     this.#labels = new PinLabels(new CatalogTable(deps.catalog, 'pin-labels'))
     this.expiries = new PinExpiries(new CatalogTable(deps.catalog, 'pin-expiries'))
     this.paths = new PinPaths(new CatalogTable(deps.catalog, 'pin-paths'), (cid) => this.get(cid) !== undefined)
+    this.requests = new PinRequestTags(new CatalogTable(deps.catalog, 'pin-tags'))
     this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock, deps.log)
   }
 
@@ -158,7 +175,7 @@ export class GcRoots extends NamedRoots {
    * Sets and releases roots in one transaction. Throws STORE_FAILED if a root may not be released for this reason, and
    * passes on a guard's error. No root has changed in either case.
    */
-  async change({ edits, reason, subject, rows, writer, isDeferred, keepsOtherVersion }: RootsChange): Promise<void> {
+  async change({ edits, reason, subject, rows, writer, isDeferred, ...keeping }: RootsChange): Promise<void> {
     const existingRoots = edits.map((edit) => this.#existingRootOf(edit)).filter((root) => root !== undefined)
     const releasedRoots = existingRoots.filter(({ stays }) => !stays)
     requirePermitted(releasedRoots, reason)
@@ -174,13 +191,15 @@ export class GcRoots extends NamedRoots {
     this.#rememberForCollection(edits)
     const releases = logEventsOf(releasedRoots, reason, subject)
     const writeLogRows = this.log.prepare(releases)
+    const followed = edits.flatMap((edit) => (isNamedRoot(edit.name) ? [] : (this.follow(edit, edit.name) ?? [])))
 
     // The roots, the caller's rows and the rows of the copy log are written together.
     const transaction = (): void => {
       // A writer syncs its files before this runs. A collection that began in that time has emptied `#lateRoots`, but
       // could not find these roots in the catalog yet. So remember them again.
       if (writer) this.#rememberForCollection(edits)
-      for (const edit of edits) this.#apply(edit, { keepsOtherVersion })
+      for (const edit of edits) this.#apply(edit, keeping)
+      for (const change of followed) change.rows?.()
       rows?.()
       writeLogRows()
     }
@@ -199,6 +218,7 @@ export class GcRoots extends NamedRoots {
     this.#countChange(releasedRoots)
     for (const { name } of edits) this.edited.emit(name)
     if (edits.some(({ expiry }) => expiry)) this.expiries.onAdded()
+    for (const change of followed) await change.afterwards()
   }
 
   #countChange(releasedRoots: readonly ExistingRoot[]): void {
@@ -222,14 +242,19 @@ export class GcRoots extends NamedRoots {
   }
 
   /** Within a transaction: sets or removes one root. */
-  #apply(edit: RootEdit, { keepsOtherVersion }: Pick<RootsChange, 'keepsOtherVersion'>): void {
+  #apply(edit: RootEdit, { keepsOtherVersion, keepsRequests }: PinKeeping): void {
     const { name, root, metadataOnly, isForNames } = edit
     const { pins } = this.#catalog
 
-    if (!isNamedRoot(name) && !this.#applyToPin(name, edit)) return
+    if (!isNamedRoot(name)) {
+      if (!keepsRequests) for (const request of this.requests.of(name)) this.requests.set(name, request, false)
+      if (!this.#applyToRequest(name, edit) || !this.#applyToPin(name, edit)) return
+    }
 
     if (!root) {
-      void pins.remove(keyOf(name))
+      const requested = !isNamedRoot(name) && this.requests.of(name).length > 0 && this.get(name)
+      if (requested) void pins.put(keyOf(name), encodePin(requested.cid, kinds.forRequests, requested.addedMs))
+      else void pins.remove(keyOf(name))
       return
     }
 
@@ -238,8 +263,18 @@ export class GcRoots extends NamedRoots {
     let kind = hasBothVersions ? kinds.bothVersions : kinds.dag
     if (metadataOnly) kind = kinds.metadata
     if (isForNames) kind = kinds.forNames
+    if (edit.request !== undefined) kind = kinds.forRequests
 
     void pins.put(keyOf(name), encodePin(root, kind, this.#clock.nowMs()))
+  }
+
+  /** Within a transaction: makes or ends a request. Returns false if the edit leaves the pin alone. */
+  #applyToRequest(cid: CID, { root, request }: RootEdit): boolean {
+    if (request === undefined) return true
+
+    const pin = this.get(cid)
+    this.requests.set(cid, request, root !== undefined)
+    return root ? !pin?.recursive : pin?.isForRequests === true && this.requests.of(cid).length === 0
   }
 
   /** Within a transaction: updates the label, expiry and paths of a pin. Returns false if the edit leaves the pin alone. */
@@ -247,7 +282,7 @@ export class GcRoots extends NamedRoots {
     const pin = this.get(cid)
     const before = { pin, expiry: pin && this.expiries.of(cid) }
 
-    if (isForNames && pin?.recursive && !pin.isForNames) {
+    if (isForNames && pin?.recursive && !pin.isForNames && !pin.isForRequests) {
       // An expiry waits for a name, so the pin must not end before that name is set.
       const atMs = Math.round(this.#clock.nowMs()) + namingMs
       if (root && before.expiry) this.expiries.set(cid, { atMs: Math.max(before.expiry.atMs, atMs), tag: undefined })
@@ -267,7 +302,7 @@ export class GcRoots extends NamedRoots {
     if (isNamedRoot(name)) return false
 
     const pin = this.get(name)
-    return pin !== undefined && (pin.hasBothVersions || pin.cid.version !== name.version)
+    return pin !== undefined && !pin.isForRequests && (pin.hasBothVersions || pin.cid.version !== name.version)
   }
 
   /** Remembers the named roots that these edits set, for a running collection to get from `takeLate`. */

@@ -36,6 +36,9 @@ export type GraceKind = 'released' | 'fetches' | 'writes'
 /** A time at the start of a row's key, so that the rows sort by it. */
 const sortable = (ms: number): string => String(Math.floor(ms)).padStart(16, '0')
 
+/** Ends the key of a row whose blocks were written for a pin, which may not reach all of them. */
+const forPinSuffix = '/pin'
+
 const rowOf = (text: string): string => Buffer.from(sha256(Buffer.from(text))).toString('base64url')
 
 export class Grace {
@@ -48,6 +51,8 @@ export class Grace {
   /** By root: the same for released versions. */
   readonly #released: TransactionalTable
   #rowCount = 0
+  /** The blocks for `hasWrite`. Undefined until it is asked. */
+  #unpinned: FingerprintSet | undefined
 
   constructor(deps: GraceDeps) {
     this.#deps = deps
@@ -77,17 +82,29 @@ export class Grace {
   }
 
   /** Within a transaction: starts the grace period of written blocks, which have added `addedBytes` to the store. */
-  noteWritten(keys: readonly Uint8Array[], addedBytes: number): void {
+  noteWritten(keys: readonly Uint8Array[], addedBytes: number, { isForPin = false } = {}): void {
     if (keys.length === 0) return
 
     const { catalog, clock } = this.#deps
     // Periods end on the hour, so that steady writes do not cause steady collections.
     const untilMs = Math.ceil((clock.nowMs() + storeTimes.writeGraceMs) / hourMs) * hourMs
-    const row = `${sortable(untilMs)}/${catalog.generation}/${this.#rowCount++}`
+    const row = `${sortable(untilMs)}/${catalog.generation}/${this.#rowCount++}${isForPin ? forPinSuffix : ''}`
+    if (!isForPin) for (const key of keys) this.#unpinned?.add(key)
 
     const value = Buffer.concat(keys.flatMap((key) => [varintBytes(key.byteLength), key]))
     this.#writes.prepare([{ put: row, value }])()
     catalog.counts.graceBytes += addedBytes
+  }
+
+  /** Whether a block is in the grace period of a write that has asked for no pin. */
+  hasWrite(key: Uint8Array): boolean {
+    if (!this.#unpinned) {
+      this.#unpinned = new FingerprintSet(seededHash(this.#deps.catalog.generation))
+      for (const [row, value] of this.#writes.range({}))
+        if (!row.endsWith(forPinSuffix)) for (const written of keysIn(value)) this.#unpinned.add(written)
+    }
+
+    return this.#unpinned.has(key)
   }
 
   /** The row is committed with the fetch's first blocks, so that it also covers a crash. */
@@ -140,6 +157,7 @@ export class Grace {
 
     await beside?.end()
     await deleteRows(table, rowBatches(table))
+    this.#unpinned = undefined
     return hadAny
   }
 
@@ -157,6 +175,7 @@ export class Grace {
 
     await this.beside?.expire()
     await deleteRows(this.#writes, rowBatches(this.#writes, { to: sortable(nowMs) }))
+    this.#unpinned = undefined
     const written = new FingerprintSet(hash)
     for (const batch of rowBatches(this.#writes, { limit: storeLimits.graceRowsBatch })) {
       for (const [, value] of batch) for (const key of keysIn(value)) written.add(key)

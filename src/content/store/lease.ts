@@ -18,6 +18,7 @@ export class StoreLease implements Lease {
   readonly isCache: boolean
   readonly isLasting: boolean
   readonly isUnpinned: boolean
+  readonly isForLink: boolean
   readonly beforeWrite: LeaseOptions['beforeWrite']
   newBytes = 0
   readonly #end: (lease: StoreLease) => void
@@ -31,6 +32,7 @@ export class StoreLease implements Lease {
       isCache = false,
       isLasting = false,
       isUnpinned = false,
+      isForLink = false,
       beforeWrite,
     }: LeaseOptions,
     { generation, end }: { generation: number; end: (lease: StoreLease) => void },
@@ -44,6 +46,7 @@ export class StoreLease implements Lease {
     this.isCache = isCache
     this.isLasting = isLasting
     this.isUnpinned = isUnpinned
+    this.isForLink = isForLink
     this.beforeWrite = beforeWrite
     this.#end = end
   }

@@ -140,6 +140,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly readable: BlockStore
   /** Called with the number of blocks found corrupt or missing, whether or not they could be repaired. */
   onDamage = (_blocks: number): void => {}
+  /** Called for each block whose bytes somebody has brought, before it is stored. */
+  onWritten = (_cid: CID, _lease: LeaseOptions): void => {}
+  onCollected = (): void => {}
 
   readonly #catalog: Catalog
   readonly #files: SpreadFiles
@@ -380,6 +383,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       allowance: leased.isForPin ? this.quota.allowanceOf(leased) : undefined,
       room: leased.isCache ? undefined : this.room,
       log: this.#log,
+      onWritten: (cid) => this.onWritten(cid, leased),
       onCloned: () => this.#maintenance.tidySoon(),
     })
     return leased.isCache ? this.cache.writer(writer, leased) : writer
@@ -390,7 +394,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
    * time.
    */
   gc(options: CollectOptions = {}): Promise<Collected> {
-    return this.#maintenance.gc(options)
+    return this.#maintenance.gc(options).finally(() => this.onCollected())
   }
 
   /** Collects only the blocks that an application has deleted from the blockstore. */

@@ -24,10 +24,10 @@ const dueRow = (cid: CID, { atMs }: Expiry): string => `due/${`${atMs}`.padStart
 
 /** The expiry of content that is pinned again: the later one applies, and none if either pin has none. Pure. */
 export function laterExpiry(
-  before: { pin: Pick<Pin, 'isForNames'> | undefined; expiry: Expiry | undefined },
+  before: { pin: Pick<Pin, 'isForNames' | 'isForRequests'> | undefined; expiry: Expiry | undefined },
   wanted: Expiry | undefined,
 ): Expiry | undefined {
-  if (!wanted || !before.pin || before.pin.isForNames) return wanted
+  if (!wanted || !before.pin || before.pin.isForNames || before.pin.isForRequests) return wanted
   if (!before.expiry) return undefined
 
   return before.expiry.atMs > wanted.atMs ? before.expiry : wanted

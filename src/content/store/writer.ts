@@ -30,6 +30,7 @@ import type {
   CloneRange,
   LeaseOptions,
   PreparedRows,
+  PutOptions,
 } from '../../core/ports.ts'
 import { cloneName, type FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
@@ -62,13 +63,19 @@ export interface WriterDeps {
    * The writer's lease. With `isHeld`, written and touched blocks count as held for the cluster, and the writer adds to
    * `newBytes` the size of each that was not held before.
    */
-  leased: Pick<LeaseOptions, 'isCache' | 'beforeWrite'> & { generation: number; isHeld: boolean; newBytes: number }
+  leased: Pick<LeaseOptions, 'isCache' | 'isHeldNext' | 'beforeWrite'> & {
+    generation: number
+    isHeld: boolean
+    newBytes: number
+  }
   /** Learns of the large blocks that this writer has made durable. */
   fresh?: Pick<FreshBlocks, 'note'> | undefined
   /** Set if the written and touched blocks get a grace period. */
   grace?: Pick<Grace, 'noteWritten'> | undefined
   room?: Pick<GraceRoom, 'beforeWrite' | 'noteDiskFull'> | undefined
   allowance?: Allowance | undefined
+  /** Called for each block whose bytes a caller has brought, whether or not it is stored already. */
+  onWritten?: (cid: CID) => void
   /** Called when blocks may have moved from an older clone to a new one. */
   onCloned?: () => void
 }
@@ -85,6 +92,7 @@ export class StoreWriter implements BlockWriter {
   readonly #grace: WriterDeps['grace']
   readonly #room: WriterDeps['room']
   readonly #allowance: Allowance | undefined
+  readonly #onWritten: WriterDeps['onWritten']
   readonly #onCloned: (() => void) | undefined
 
   /** Files that have changed since their earlier locations were recorded. */
@@ -125,6 +133,7 @@ export class StoreWriter implements BlockWriter {
     room,
     allowance,
     log,
+    onWritten,
     onCloned,
   }: WriterDeps) {
     this.#log = log
@@ -137,6 +146,7 @@ export class StoreWriter implements BlockWriter {
     this.#grace = grace
     this.#room = room
     this.#allowance = allowance
+    this.#onWritten = onWritten
     this.#onCloned = onCloned
   }
 
@@ -144,7 +154,8 @@ export class StoreWriter implements BlockWriter {
     return this.#files.memory.lend(sizeBytes)
   }
 
-  async put(block: Block, options: Abortable = {}): Promise<void> {
+  async put(block: Block, options: PutOptions = {}): Promise<void> {
+    if (!options.isCopy) this.#onWritten?.(block.cid)
     if (await this.#isAlreadyStored(block, options)) return
 
     const measuring = this.#allowance?.beforeWrite(block)
@@ -176,6 +187,7 @@ export class StoreWriter implements BlockWriter {
 
   /** Stores a block as a reference to a user's file. The location is kept while the catalog lists the block. */
   async putReference({ cid }: Block, reference: BlockReference, options: Abortable = {}): Promise<void> {
+    this.#onWritten?.(cid)
     await this.#refer(cid, reference, uses.listed, options)
   }
 
@@ -212,6 +224,7 @@ export class StoreWriter implements BlockWriter {
 
   async putCloned(cid: CID, { clone, offset, length }: CloneRange, options: Abortable = {}): Promise<void> {
     if (impliedBytes(cid)) return
+    this.#onWritten?.(cid)
     if (this.#isFull()) await this.#waitForRoom(options)
     this.#throwFailure()
 
@@ -464,6 +477,7 @@ export class StoreWriter implements BlockWriter {
     this.#grace?.noteWritten(
       batch.blocks.map(({ key }) => key),
       Math.max(0, catalog.counts.uncollectedBytes - uncollectedBefore),
+      { isForPin: this.#leased.isHeldNext === true },
     )
     batch.newBytes = catalog.counts.heldBytes - heldBefore
     this.#leased.newBytes += batch.newBytes

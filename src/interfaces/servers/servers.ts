@@ -12,7 +12,6 @@ import { Proxies } from '../../network/p2p/proxies.ts'
 import type { Config } from '../../peer/home/config.ts'
 import type { Home } from '../../peer/home/home.ts'
 import { version } from '../../peer/home/version.ts'
-import { servingRuleOf } from '../../peer/node/network-wiring.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import type { Gateway, GatewayOptions } from '../gateway/server.ts'
 import { serveDevices } from '../http/devices/serve.ts'
@@ -136,7 +135,7 @@ async function openGateway(
       token,
       proxies: gatewayProxies(peer.settings, log),
       // These are read for each request: an open peer becomes private when it joins a cluster.
-      mayServe: (cid) => servingRuleOf(peer.rpc.deps.needOnline().components)?.(cid) !== false,
+      mayServe: (cid) => peer.rpc.deps.needOnline().components.servedContent.isOffered(cid),
       get network() {
         return peer.settings.network
       },

@@ -160,6 +160,11 @@ export class Session implements FetchSession {
     return local ?? (await this.#fetch(cid, { signal, isPassing }))
   }
 
+  /** Has a peer send a block, even if it is stored here. */
+  async fetchAgain(cid: CID, options: Abortable): Promise<void> {
+    await this.#fetch(cid, options)
+  }
+
   /** Runs `work` with a block, whose buffer stays valid until `work` ends. */
   async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
     const { signal, isKept, skipsLacking } = options

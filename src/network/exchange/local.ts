@@ -18,7 +18,7 @@ export async function readLocalBlock(
     // The block may exist only in a user's file, which can change at any time, so keeping it means copying it.
     const block = store.has(cid) ? await store.get(cid, { signal }).catch(missingBlock) : undefined
     signal?.throwIfAborted()
-    if (block && isKept) await writer.put(block, { signal })
+    if (block && isKept) await writer.put(block, { signal, isCopy: true })
     return block
   }
 

@@ -6,7 +6,7 @@ import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember, requireRecords } from '../node/membership.ts'
-import type { Online, OnlineDeps } from '../node/online.ts'
+import type { Online } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { PinningDeps } from './pins/pinning-deps.ts'
 
@@ -31,7 +31,7 @@ export interface PeerState {
 
 /** `lifecycle` is a function because the lifecycle is built from components that need this state. */
 export function peerState(
-  { store, damagedPins, clock }: Pick<OnlineDeps, 'store' | 'clock'> & Pick<PinningDeps, 'damagedPins'>,
+  parts: Pick<PinningDeps, 'store' | 'servedContent' | 'damagedPins' | 'clock'>,
   lifecycle: () => OnlineLifecycle,
 ): PeerState {
   const sizes = new DagSizes()
@@ -47,7 +47,7 @@ export function peerState(
     needRecords: () => requireRecords(needOnline().components),
     needFolders: () => requireFolders(needOnline()),
     follow: (attach) => lifecycle().follow(attach),
-    pinning: () => ({ store, damagedPins, clock, sizes, components: online()?.components, copies: config().copies }),
+    pinning: () => ({ ...parts, sizes, components: online()?.components, copies: config().copies }),
     collectSoon: () => online()?.collectSoon(),
   }
 }

@@ -6,8 +6,11 @@ export const clusterTables = { members: 'members', records: 'records', pins: 're
 /** The prefix of the vault's keys in the members table, and of its named roots. */
 export const vaultPrefix = 'vault/'
 
-/** Outside a cluster, the prefix of the named roots that keep content for the Pinning Service API. */
-export const requestRootPrefix = 'request/'
+/** The prefix of the named roots that keep the content of links. */
+export const linkRootPrefix = 'link/'
+
+/** The prefix of the named roots that keep an expired local pin until its time has demonstrably passed. */
+export const expiredRootPrefix = 'expired/'
 
 /** The prefix of the named roots that keep a serving member's copies of published content. */
 export const publicRootPrefix = 'public/'

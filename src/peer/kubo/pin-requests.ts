@@ -29,7 +29,7 @@ import {
 import { type Caller, type RpcDeps, requestsTable } from './deps.ts'
 import { requestLimits, rpcLimits } from './limits.ts'
 import { type RpcContext, resolveIpfsPath } from './paths.ts'
-import { keepRequested, releaseRequested, verdictOfKept } from './request-pinning.ts'
+import { earlierRootOf, keepRequested, releaseRequested, verdictOfKept } from './request-pinning.ts'
 import {
   type BackgroundRequest,
   contentKey,
@@ -80,7 +80,10 @@ export class PinRequests {
       this.#table.range({}),
       ([, row]) => JSON.parse(Buffer.from(row).toString()) as StoredRequest,
     )
-    for (const request of stored.sort((a, b) => a.createdMs - b.createdMs)) this.#remember(request)
+    for (const request of stored.sort((a, b) => a.createdMs - b.createdMs)) {
+      const needsPin = request.stage === 'kept' && deps.store.pins.kept(earlierRootOf(request)) !== undefined
+      this.#remember(needsPin ? { ...request, stage: 'queued', failures: 0 } : request)
+    }
   }
 
   start(): void {

@@ -1,21 +1,26 @@
 // Carries out the requests of the Pinning Service API: keeps their content, releases it, and reports their status.
-//
-// - In a cluster, a request pins its content with its own ID as the tag. Unpinning with that tag leaves the content
-//   pinned for everyone else who has pinned it.
-// - Outside a cluster, the local store protects the content from garbage collection under the name `request/ID`. Such
-//   a *named root* is separate from the user's ordinary pins.
+// A request pins its content with its own ID as the tag, and ending it leaves every other pin of that content.
+
 import { CID } from 'multiformats/cid'
 import { publicationTag } from '../../content/pins/pin.ts'
 import type { Lease } from '../../core/ports.ts'
+import { removeLocalRoot } from '../ground/pins/local-pins.ts'
 import { clusterPins, holdersPossible } from '../ground/pins/pinning-deps.ts'
 import { pinContent } from '../ground/pins/pins.ts'
+import { vouchForRef } from '../ground/pins/withheld-blocks.ts'
 import { contentOf } from '../ground/reading/content.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
 import { NodeError } from '../home/errors.ts'
-import { requestRootPrefix } from '../home/tables.ts'
 import type { DeployCall, RpcDeps } from './deps.ts'
 import { fetchFromOutside, peersAt } from './origins.ts'
 import type { ServiceRequest, Verdict } from './request-record.ts'
+
+/** 0.8.0 kept a request outside a cluster under this named root. Such a request is carried out again, and gets a pin. */
+export const earlierRootOf = ({ id }: { id: string }): string => `request/${id}`
+
+async function releaseEarlierRoot({ store }: RpcDeps, request: ServiceRequest): Promise<void> {
+  if (store.pins.kept(earlierRootOf(request))) await store.pins.release([earlierRootOf(request)], { kind: 'withdrawn' })
+}
 
 /** Fetches the content and keeps it, and publishes it for a deploy key. Idempotent. */
 export async function keepRequested(deps: RpcDeps, request: ServiceRequest, signal: AbortSignal): Promise<void> {
@@ -29,21 +34,18 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
 
   const pinningDeps = deps.pinning()
   const cluster = clusterPins(pinningDeps)
-  if (!cluster) {
-    await deps.store.quota.admit(root, { signal }, () => deps.store.pins.keep(requestRootPrefix + request.id, root))
-    return await online.components.announcer.announce(root)
-  }
+  await vouchForRef(pinningDeps, { root }, { cid: root, signal })
 
   // The cluster does not know yet of content that the user pinned while no peer ran. Pin it on the user's behalf too,
   // or releasing this request would unpin it. Skip that if the local copy is only left over from a removed pin.
-  const isClusterPin = (await cluster.status(root, { signal })) !== undefined
-  const isPinnedOnlyHere = !isClusterPin && online.components.roots.has(root)
-  if (isPinnedOnlyHere) {
-    const isLeftOver = await cluster.isRemoved(root, { signal })
-    if (!isLeftOver) await pinContent(pinningDeps, root, {}, { signal })
+  const isPinnedOnlyHere = cluster && !(await cluster.status(root, { signal })) && online.components.roots.has(root)
+  if (isPinnedOnlyHere && !(await cluster.isRemoved(root, { signal }))) {
+    await cluster.register(root, { signal })
   }
 
-  await pinContent(pinningDeps, root, { defaultLabel: request.pin.name, deployment }, { tag: request.id, signal })
+  const options = { defaultLabel: request.pin.name, deployment }
+  await pinContent(pinningDeps, root, options, { tag: request.id, isRequest: true, signal })
+  await releaseEarlierRoot(deps, request)
 
   // A request can wait for long, and its key may have been revoked meanwhile.
   if (deployment && !(await deps.peer.keys.grantOf(deployment.keyId)))
@@ -51,7 +53,7 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
   await deployment?.finish()
 }
 
-/** Outside a cluster, a request has a root of its own, which is public and which no other request can remove. */
+/** Outside a cluster, every pin is public. */
 function deploymentOf(deps: RpcDeps, { id, deployKey }: ServiceRequest, signal: AbortSignal): DeployCall | undefined {
   if (deployKey === undefined || !clusterPins(deps.pinning())) return undefined
   return deps.deploys.begin(deployKey, signal, id)
@@ -107,36 +109,31 @@ export async function releaseRequested(
 ): Promise<void> {
   const { id, pin } = request
   const root = CID.parse(pin.cid)
-  const local = deps.store.pins
   const cluster = clusterPins(deps.pinning())
   await cluster?.unpin(root, { tag: id, isAutomatic: true, signal })
 
   const publication = staysPublished ? 'kept' : await deploymentOf(deps, request, signal)?.release(root)
   if (publication === 'ended') await cluster?.unpin(root, { tag: publicationTag, isAutomatic: true, signal })
 
-  const rootName = requestRootPrefix + id
-  if (!local.kept(rootName)) return
-  await local.release([rootName], { kind: 'withdrawn' })
+  const isReplaced = request.successor !== undefined
+  if (hasLocalPin(deps, request)) await removeLocalRoot(deps.pinning(), root, { request: id, isReplaced })
+  await releaseEarlierRoot(deps, request)
+}
 
-  // Go on announcing the content if the user or another request still keeps it.
-  const ordinaryPin = local.get(root)
-  if (ordinaryPin) return
-  const keepsSameContent = (name: string) => local.kept(name)?.toV1().equals(root.toV1())
-  if (local.names(requestRootPrefix).some(keepsSameContent)) return
-
-  await deps.needOnline().components.announcer.withdraw(root)
+/** A member's cluster takes such a pin over, together with its tag. */
+function hasLocalPin({ store }: RpcDeps, { id, pin }: ServiceRequest): boolean {
+  return store.pins.requests.of(CID.parse(pin.cid)).includes(id)
 }
 
 /**
  * The status of a request in the stage `kept`. It is `pinned` while the cluster has as many verified (proven) copies
  * as it wants and can make.
  */
-export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<Verdict> {
-  const root = CID.parse(pin.cid)
+export async function verdictOfKept(deps: RpcDeps, request: ServiceRequest, signal: AbortSignal): Promise<Verdict> {
+  const root = CID.parse(request.pin.cid)
   const pinningDeps = deps.pinning()
 
-  const hasNamedRoot = deps.store.pins.kept(requestRootPrefix + id)
-  if (hasNamedRoot) {
+  if (hasLocalPin(deps, request)) {
     const missing = await pinningDeps.damagedPins.missingFrom(root, { signal })
     if (!missing) return { status: 'pinned', details: 'one copy, on this machine' }
     return { status: 'failed', details: 'the copy on this machine is damaged' }

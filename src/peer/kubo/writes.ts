@@ -1,4 +1,5 @@
 // The writes of Kubo's RPC. Nothing is pinned before the whole request has arrived and its blocks are durable.
+
 import type { CID } from 'multiformats/cid'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -19,13 +20,13 @@ import { defaultLabelOf, ipnsRefIn, type PinRequestOptions } from '../ground/pin
 import { keepWayTo, resolveWithParents } from '../ground/pins/pinned-path.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
+import { vouchForRef } from '../ground/pins/withheld-blocks.ts'
 import { contentOf } from '../ground/reading/content.ts'
 import { refusePrivateBlock } from '../ground/reading/read-rules.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
 import { NodeError } from '../home/errors.ts'
-import { onlyLinked } from '../node/link-blocks.ts'
 import { nameAt } from '../node/named-content.ts'
-import { notPublic } from '../node/public-pins.ts'
+import { requireAnnounceable } from '../node/served/announcing.ts'
 import type { DeployCall } from './deps.ts'
 import { rpcLimits } from './limits.ts'
 import { cidOf, type RpcContext, resolveIpfsPath, runAt } from './paths.ts'
@@ -234,6 +235,7 @@ export function pinPath(
     const defaultLabel = labels.defaultLabel || (ipnsRefIn(path) && defaultLabelOf(path))
     const request = { ...labels, defaultLabel, deployment }
 
+    await vouchForRef(pinning, ref, { ...target, signal: options.signal })
     if (!(await pinIfStored(pinning, cid, request, { ...options, linksOf }))) {
       await content.fetchDag(cid, options)
       await pinContent(pinning, cid, request, options)
@@ -280,7 +282,7 @@ export function allPins({ deps, signal }: RpcContext): AsyncIterable<BriefPin> {
  * Moves a pin to the trash. With an access key, the machines that store the content keep it for the retention period,
  * even if this machine is an admin. A key that publishes also unpublishes. Throws STILL_NAMED.
  */
-export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
+export function unpin(context: RpcContext, cid: CID, { isReplaced = false } = {}): Promise<unknown> {
   const { deps, caller, signal } = context
 
   return deps.operations.run({ signal }, async (signal) => {
@@ -291,7 +293,7 @@ export function unpin(context: RpcContext, cid: CID): Promise<unknown> {
     if (unpublishes) await deps.publishing.end(cid, signal)
     await deps.deploys.of({ caller, signal })?.beforeUnpin(cid)
 
-    return await pinsetOf(deps.pinning()).unpin(cid, { isAutomatic: caller.keyId !== undefined, signal })
+    return await pinsetOf(deps.pinning()).unpin(cid, { isAutomatic: caller.keyId !== undefined, isReplaced, signal })
   })
 }
 
@@ -304,7 +306,7 @@ export async function unpinReplaced(context: RpcContext, old: CID, successor: CI
   if (publishes(context)) await requireSuccessorPublished(context, old, successor)
 
   const name = await deps.operations.run({ signal }, (signal) => nameAt(deps.needOnline().components, old, { signal }))
-  if (name === undefined) return void (await unpin(context, old))
+  if (name === undefined) return void (await unpin(context, old, { isReplaced: true }))
 
   const options = { replaces: old.toString(), isByKey: caller.keyId !== undefined, deployment, signal }
   await deps.replacements.around(options, async () => ({ cid: successor.toString() }))
@@ -333,9 +335,7 @@ export async function provide(context: RpcContext, path: string): Promise<void> 
   if (!deps.store.has(root)) throw new NodeError('NOT_PROVIDED', `block ${root} not found locally, cannot provide`)
 
   const { host, components } = deps.needOnline()
-  if (components.publicPins?.hasBlock(root) === false) throw notPublic(root)
-  if (components.linkBlocks?.mayServe(root) === false) throw onlyLinked(root)
-  if (components.isAlone) components.takedowns.publicGuard.requireBlock(root)
+  if (components.servedContent.isOpen) requireAnnounceable(components.servedContent, root)
 
   const { dht } = host
   const key = root.multihash.bytes

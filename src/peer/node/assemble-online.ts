@@ -1,5 +1,6 @@
 // Opens the parts of an online peer (online.ts) in the order in which they depend on each other, and starts their
 // background work.
+
 import { httpGet } from '../../base/outgoing.ts'
 import type { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
@@ -24,12 +25,13 @@ import type { Online, OnlinePorts } from './online.ts'
 import { offerRecovery } from './recovery.ts'
 import { announceKept } from './roots.ts'
 import { openClusterSecrets } from './rotate.ts'
+import type { PublicRoots } from './served/served-content.ts'
 import { runStoreWorkers } from './store-workers.ts'
 import { uptimeTable, uptimeWorker } from './uptime.ts'
 
 /** Wires everything above the ports, and starts it. The result takes over the scope. */
 export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
-  const { home, host, store, activity, clock, random, log } = deps
+  const { home, host, store, servedContent, activity, clock, random, log } = deps
   let inForce = config
   const settings = (): Config => inForce
 
@@ -40,7 +42,8 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const hubs = openHubs(deps, config)
   const collections = new CollectionScheduler({ store, space: () => blockSpace({ home, store }), clock, log }, config)
   const space = spacePorts(deps, collections)
-  const takedowns = await Takedowns.open({ ...deps, isOpen: config.network === 'open' })
+  const takedowns = await Takedowns.open(deps)
+  const indexing = await servedContent.goOnline(publicRootsOf(deps, config), takedowns, scope)
   const ports = { ...componentPorts(deps, hubs, space), takedowns }
   const components = scope.use(await deps.assemble(ports, componentSettings(deps, config)))
   takedowns.attach(components, scope)
@@ -72,13 +75,14 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const problemCalls = await observe(deps.observer, components, scope)
 
   // Background work.
-  const pinAnnouncer = announceKept(store.pins, components.announcer, { isUrgent: components.publicPins !== undefined })
+  const pinAnnouncer = announceKept(store.pins, components.announcer, { isUrgent: deps.withholds === true })
   const uptimeDeps = { table: store.table(uptimeTable), activity, clock, log }
   // The uptime is measured to suggest a value for the setting `presence`, which is empty until the user has chosen one.
   const isPresenceUnset = (): boolean => inForce.presence === ''
   const uptime = scope.use(uptimeWorker(uptimeDeps, isPresenceUnset))
   const storeLoops = runStoreWorkers(deps, { collections, folders, repair: () => components.pins.repair() }, scope)
-  const housekeeping = runWorkers(scope, { clock, log, activity }, [machines, pinAnnouncer, uptime, ...secrets.workers])
+  const chores = [machines, pinAnnouncer, uptime, ...secrets.workers, ...indexing]
+  const housekeeping = runWorkers(scope, { clock, log, activity }, chores)
 
   const closing = scope.move()
   return {
@@ -108,6 +112,11 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
     finishDeletionsSoon: () => collections.finishDeletionsSoon(),
     [Symbol.asyncDispose]: () => closing.close(),
   }
+}
+
+function publicRootsOf({ withholds }: OnlinePorts, config: Config): PublicRoots {
+  if (config.network !== 'open') return 'publications'
+  return withholds ? 'new pins' : 'pins'
 }
 
 function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {

@@ -29,15 +29,14 @@ import { isolatedPorts } from './alone.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import type { Takedowns } from './deny/takedowns.ts'
 import { openFormerRights } from './former-rights.ts'
-import type { LinkBlocks } from './link-blocks.ts'
 import { nameLookup } from './named-content.ts'
 import { openFetching, openPublishing } from './network-wiring.ts'
-import type { PublicPins } from './public-pins.ts'
 import { providing, announced as withAnnouncements } from './roots.ts'
+import type { ServedContent } from './served/served-content.ts'
 import { type StoragePorts, type Vault, type VaultDeps, VaultOpener } from './vault.ts'
 
 /** The store's own pins and their labels. */
-export type LocalPins = Pick<GcRoots, 'get' | 'labelOf' | 'withLabel' | 'names' | 'kept' | 'paths'>
+export type LocalPins = Pick<GcRoots, 'get' | 'labelOf' | 'withLabel' | 'paths'>
 
 export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   dht: Dht
@@ -70,9 +69,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   hubs?: HubIndex
   /** For providers that speak only HTTPS; none in a simulation. */
   https?: HttpsGet
-  /** If set, nothing else is announced or served. */
-  publicPins?: PublicPins | undefined
-  linkBlocks?: LinkBlocks | undefined
+  servedContent: ServedContent
   takedowns: Takedowns
   measure: PinsDeps['measure']
   /** Called when content has been released, so that garbage collection can run. */
@@ -91,10 +88,7 @@ export interface Settings extends ClusterOptions, PinsSettings {
 export interface Components extends AsyncDisposable {
   readonly exchange: Exchange
   readonly announcer: Announcer
-  /** Set in the open network if the store has a cluster's content, which must not be served. */
-  readonly publicPins: PublicPins | undefined
-  /** Set in the open network, where the content of links must not be served by its CID. */
-  readonly linkBlocks: LinkBlocks | undefined
+  readonly servedContent: ServedContent
   readonly takedowns: Takedowns
   /** True in the open network, where the records are this peer's alone and `members` is empty. */
   readonly isAlone: boolean
@@ -135,7 +129,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   await using scope = new Scope()
 
   // The records of a home directory that withholds a cluster's content are that cluster's, so it may not use them.
-  const isAlone = !settings.private && !ports.publicPins
+  const isAlone = !settings.private && ports.servedContent.kind === 'pins'
   const clusterPorts = settings.private ? ports : { ...ports, ...isolatedPorts(network) }
   const cluster = scope.use(await openCluster(clusterPorts, { ...settings, isAlone }))
   const { members, ledger, circles, records } = cluster
@@ -176,8 +170,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   return {
     exchange,
     announcer,
-    publicPins: ports.publicPins,
-    linkBlocks: ports.linkBlocks,
+    servedContent: ports.servedContent,
     takedowns: ports.takedowns,
     isAlone,
     findProviders,

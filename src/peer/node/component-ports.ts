@@ -43,6 +43,7 @@ export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePo
 
     store,
     readable,
+    servedContent: deps.servedContent,
     linksOf,
     roots: removableOnFullDisk(rootsOf(store.pins), environment),
     localPins: store.pins,

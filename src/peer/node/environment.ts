@@ -25,10 +25,8 @@ import { makeReserve, withReserve } from '../home/reserve.ts'
 import { version } from '../home/version.ts'
 import { assemble } from './assemble.ts'
 import { assembleOnline } from './assemble-online.ts'
-import { LinkBlocks } from './link-blocks.ts'
 import type { Environment, Online, OnlineDeps, OnlinePorts } from './online.ts'
 import { enterNetwork } from './open-network.ts'
-import { PublicPins } from './public-pins.ts'
 import { visitorOf } from './recovery.ts'
 
 export function realEnvironment(home: Home, random: Random): Omit<Environment, 'alerts'> {
@@ -53,12 +51,10 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
 
 /** Creates the identity and the cluster secret at the first start. */
 async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
-  const { home, store, linksOf, clock, random, log, activities } = deps
+  const { home, store, clock, random, log, activities } = deps
 
   // `withholds` is true in the open network if the store has a cluster's content. Only public pins are then served.
   const { withholds } = await enterNetwork({ home, store, log }, config.network)
-  const publicPins = withholds ? new PublicPins({ store, linksOf, log }) : undefined
-  const linkBlocks = config.network === 'open' ? await LinkBlocks.open({ store, linksOf, clock, log }) : undefined
 
   await using scope = new Scope()
   const identity = await readOrMake(home, 'identity.key', () => newIdentity())
@@ -72,12 +68,7 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   const host = scope.use(await openHost(hostDeps, hostOptions(config, identity, secret)))
   await noticeCopy({ home, store, random, log })
 
-  const ports: OnlinePorts = {
-    ...deps,
-    host,
-    assemble: (given, settings) => assemble({ ...given, publicPins, linkBlocks }, settings),
-    ...directoryPorts(deps),
-  }
+  const ports: OnlinePorts = { ...deps, host, assemble, withholds, ...directoryPorts(deps) }
   return await assembleOnline(ports, config, scope)
 }
 

@@ -124,8 +124,8 @@ export function hasMetNobody({ members, records }: Pick<Components, 'members' | 
 }
 
 /** True also for a home directory that withholds a cluster's content there. */
-export function isInOpenNetwork({ isAlone, publicPins }: Pick<Components, 'isAlone' | 'publicPins'>): boolean {
-  return isAlone || publicPins !== undefined
+export function isInOpenNetwork({ servedContent }: Pick<Components, 'servedContent'>): boolean {
+  return servedContent.isOpen
 }
 
 /** Both are false for a member, also after its cluster has forgotten it. */

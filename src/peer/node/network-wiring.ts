@@ -1,7 +1,7 @@
 // The part of assemble.ts that wires the block exchange and routing. Fetching finds and transfers content, and
 // publishing announces this peer's content and its IPNS name.
 
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Worker } from '../../base/worker.ts'
 import { entriesBelow } from '../../content/files/read/entries.ts'
@@ -17,11 +17,10 @@ import { providerSearch } from '../../network/routing/find.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
 import type { ClusterComponents, ClusterPorts } from './cluster.ts'
-import { withTakedowns } from './deny/announcing.ts'
 import type { Takedowns } from './deny/takedowns.ts'
-import type { LinkBlocks } from './link-blocks.ts'
 import { type PinsWithPaths, withPaths } from './path-announcing.ts'
-import type { PublicPins } from './public-pins.ts'
+import { announcingServed } from './served/announcing.ts'
+import type { ServedContent } from './served/served-content.ts'
 
 /** The part of `Ports` (assemble.ts) that is used here. */
 interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'signer' | 'clock' | 'random' | 'log'> {
@@ -33,8 +32,7 @@ interface NetworkPorts extends Pick<ClusterPorts, 'network' | 'admission' | 'sig
   linksOf: LinksOf
   hubs?: HubIndex
   https?: HttpsGet
-  publicPins?: PublicPins | undefined
-  linkBlocks?: LinkBlocks | undefined
+  servedContent: ServedContent
   takedowns: Takedowns
 }
 
@@ -46,15 +44,6 @@ interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pi
 
 async function* noHolders() {}
 
-/** Whether strangers may get a block, unless it is denied. Undefined in a private network, which serves only members. */
-export function servingRuleOf({
-  publicPins,
-  linkBlocks,
-}: Pick<NetworkPorts, 'publicPins' | 'linkBlocks'>): ((cid: CID) => boolean) | undefined {
-  if (!publicPins) return linkBlocks?.mayServe
-  return (cid) => publicPins.hasBlock(cid) && linkBlocks?.mayServe(cid) !== false
-}
-
 // The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
 // exchange's connected peers and the pins, which fetch through the exchange.
 export async function openFetching(
@@ -64,8 +53,7 @@ export async function openFetching(
 ): Promise<{ exchange: Exchange; findHere: FindProviders; findProviders: FindProviders }> {
   const { network, admission, dht, store, linksOf, clock, log } = ports
   const exchangeNetwork = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
-  const isPublic = servingRuleOf(ports)
-  const mayServe = isPublic && ((cid: CID) => isPublic(cid) && !ports.takedowns.publicGuard.refuses(cid))
+  const mayServe = settings.private ? undefined : ports.servedContent.mayGive
 
   const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
   const search = { self: network.self, network, store, dht, holders, askConnected, clock, log }
@@ -117,11 +105,13 @@ export async function openPublishing(
   settings: NetworkSettings,
   membership: Membership,
 ): Promise<{ announcer: Announcer; ipns: Ipns; workers: Worker[] }> {
-  const { dht, network, store, roots, localPins, tables, signer, clock, random, log, publicPins, linkBlocks } = ports
-  const { takedowns } = ports
+  const { dht, network, store, roots, localPins, tables, signer, clock, random, log } = ports
+  const { takedowns, servedContent } = ports
   const common = { dht, signer, self: signer.self, clock, random, log }
   const isPinned = settings.private ? undefined : (root: CID) => roots.has(root)
-  const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath, isPinned })
+  const hasClusterContent = !settings.private && servedContent.kind === 'new pins'
+  const mayRenew = hasClusterContent ? (path: string) => namesOnlyPublic(servedContent, path) : undefined
+  const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew, isPinned })
 
   // In the open network, content and the IPNS name are announced again when the DHT's servers change. In a cluster,
   // announcements depend on the members instead.
@@ -132,17 +122,24 @@ export async function openPublishing(
   const childrenOf = (cid: CID, signal: AbortSignal) => entriesBelow(store, cid, signal)
   const inner = settings.private ? undefined : { childrenOf, scope: settings.provide ?? 'files' }
   const announcerDeps = { ...common, table: tables.announcements, following, cluster }
-  const baseAnnouncer = settings.private
+  const guarded = settings.private
     ? await openAnnouncer(announcerDeps)
-    : withTakedowns(await openAnnouncer({ ...announcerDeps, dht: takedowns.announcingIn(dht) }, { inner }), takedowns)
-  const withoutLinks = linkBlocks?.guard(baseAnnouncer) ?? baseAnnouncer
-  const guarded = publicPins?.guard(withoutLinks) ?? withoutLinks
+    : announcingServed(
+        await openAnnouncer({ ...announcerDeps, dht: takedowns.announcingIn(dht) }, { inner }),
+        servedContent,
+      )
   const announcer = localPins && !settings.private ? withPaths(guarded, localPins) : guarded
 
   const workers = [...announcer.workers, ipns.announcer]
-  // Pins are not the only roots, so any root counts as kept until its block has been collected.
-  if (inner) workers.push(withdrawReleased(announcer, (root) => roots.has(root) || store.has(root)))
+  if (inner) workers.push(withdrawReleased(announcer, (root) => roots.has(root)))
   return { announcer, ipns, workers }
+}
+
+/** Whether the value of an IPNS record names only public content. */
+function namesOnlyPublic(served: ServedContent, path: string): boolean {
+  const [, namespace, root = ''] = path.split('/')
+
+  return namespace !== 'ipfs' || served.isPublicPin(CID.parse(root))
 }
 
 /** Withdraws the roots that were unpinned while no peer was running. It checks them once. */

@@ -38,11 +38,13 @@ import type { AlertPorts, Observer } from './observer.ts'
 import type { visitorOf } from './recovery.ts'
 import type { InheritRelease } from './release-handover.ts'
 import type { Access } from './rotate.ts'
+import type { ServedContent } from './served/served-content.ts'
 import type { IsExposed } from './zone-risk.ts'
 
 export interface OnlineDeps extends ActivityDeps {
   home: Home
   store: Store
+  servedContent: ServedContent
   /** The locations of the blocks that `get` has written into the user's files. */
   pieces: WrittenPieces
   /** None in a simulation. */
@@ -110,6 +112,8 @@ export interface OnlinePorts extends OnlineDeps {
   host: OnlineHost
   openDisk: OpenDisk
   requireDirectory?: StartOverPorts['requireDirectory']
+  /** The peer is in the open network, and its store has a cluster's content. */
+  withholds?: boolean
   /** The simulator passes its own, to shorten periods and to inject bugs. */
   assemble: typeof assemble
 }

@@ -4,18 +4,14 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { GcRoots } from '../../content/store/gc-roots.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
-import { requestRootPrefix } from '../home/tables.ts'
 
-export type PinsWithPaths = Pick<GcRoots, 'get' | 'names' | 'kept' | 'paths'>
+export type PinsWithPaths = Pick<GcRoots, 'get' | 'paths'>
 
 /** Follows the pins through an announcer. Every pin passes it when it is added or removed, and at each start. */
 export function withPaths(announcer: Announcer, pins: PinsWithPaths): Announcer {
   const { paths } = pins
 
-  const isKeptWhole = (cid: CID): boolean => {
-    if (pins.get(cid)) return true
-    return pins.names(requestRootPrefix).some((name) => pins.kept(name)?.toV1().equals(cid.toV1()))
-  }
+  const isKeptWhole = (cid: CID): boolean => pins.get(cid) !== undefined
 
   const announceBlock = (block: CID, { signal }: Abortable): Promise<void> =>
     announcer.announce(block, { isSingleBlock: true, signal })

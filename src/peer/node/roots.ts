@@ -12,7 +12,7 @@ import type { Announcer } from '../../network/routing/announcer.ts'
 import { nodeTimes } from './limits.ts'
 
 /** The pins of a store as `Roots`. Each pin keeps its whole DAG. */
-export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'expiries' | 'list' | 'change'>): Roots {
+export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'expiries' | 'requests' | 'list' | 'change'>): Roots {
   return {
     has: (cid) => pins.get(cid) !== undefined,
     versionsOf(cid) {
@@ -22,14 +22,16 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'expiries' | 'li
     },
     labelOf: (cid) => pins.labelOf(cid),
     expiryOf: (cid) => pins.expiries.of(cid),
+    requestsOf: (cid) => ({ ids: pins.requests.of(cid), areAlone: pins.get(cid)?.isForRequests === true }),
     *list() {
       for (const { cid } of pins.list()) yield cid
     },
-    add: (cid, { edits, label, isForNames, expiry, ...change } = { edits: [], reason: superseded }) =>
-      pins.change({ ...change, edits: [{ name: cid, root: cid, label, isForNames, expiry }, ...edits] }),
-    async remove(cid, { edits, isForNames, ifExpiresMs, ...change }) {
+    add: (cid, { edits, label, isForNames, request, expiry, ...change } = { edits: [], reason: superseded }) =>
+      pins.change({ ...change, edits: [{ name: cid, root: cid, label, isForNames, request, expiry }, ...edits] }),
+    async remove(cid, { edits, isForNames, request, isReplaced, ifExpiresMs, ...change }) {
+      const removal = { name: cid, root: undefined, isForNames, request, isReplaced, ifExpiresMs }
       const wasKept = pins.get(cid) !== undefined
-      await pins.change({ ...change, edits: [{ name: cid, root: undefined, isForNames, ifExpiresMs }, ...edits] })
+      await pins.change({ ...change, edits: [removal, ...edits] })
       return wasKept
     },
   }
@@ -38,11 +40,7 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'labelOf' | 'expiries' | 'li
 /** Wraps `roots` so that adding a root announces it, and removing it withdraws the announcement. */
 export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 'withdraw'>): Roots {
   return {
-    has: (cid) => roots.has(cid),
-    versionsOf: (cid) => roots.versionsOf?.(cid) ?? [cid],
-    labelOf: (cid) => roots.labelOf?.(cid),
-    expiryOf: (cid) => roots.expiryOf?.(cid),
-    list: () => roots.list(),
+    ...roots,
     async add(cid, change) {
       await roots.add(cid, change)
       await announcer.announce(cid)

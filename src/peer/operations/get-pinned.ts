@@ -1,4 +1,5 @@
 // `get --pin`: pins content once `get` has written it. With `reference`, the pin relies on the written files.
+
 import { CID } from 'multiformats/cid'
 import { option } from '../../advice/option.ts'
 import type { GetOptions, Got } from '../../api/content.ts'
@@ -16,6 +17,7 @@ import { withNote } from '../ground/pins/pin-notes.ts'
 import { defaultLabelOf } from '../ground/pins/pin-request.ts'
 import { copiesAdded } from '../ground/pins/pin-results.ts'
 import { pinContent } from '../ground/pins/pins.ts'
+import { fetchWithheld, vouchForRef } from '../ground/pins/withheld-blocks.ts'
 import { NodeError } from '../home/errors.ts'
 import type { PublicReadingDeps } from '../public/outside/public-reading.ts'
 import { fetchAndPin, type OpenedRef } from './pin-ref.ts'
@@ -48,6 +50,10 @@ export async function pinWritten(
 
   // An update has read only the directories that differ.
   await content.fetchDag(written.cid, { signal, linksOf: linksBesidesPieces })
+
+  // The written files may have come from this machine's store, and would then count as sent.
+  await vouchForRef(deps.state.pinning(), opened.resolved, { cid: written.cid, signal })
+  await fetchWithheld(deps.state.pinning(), written.cid, { signal })
 
   using lease = store.lease(`get ${ref}`, { isForPin: true })
   await using writer = store.writer(lease)

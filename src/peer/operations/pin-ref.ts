@@ -1,4 +1,5 @@
 // `pin add`: fetches the content of a REF, pins it, and waits for the copies that were asked for.
+
 import type { CID } from 'multiformats/cid'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import type { LinksOf } from '../../core/ports.ts'
@@ -6,6 +7,7 @@ import { defaultLabelOf, type ResolvedListener, requireValidPinRequest } from '.
 import { keepWayTo, resolveWithParents } from '../ground/pins/pinned-path.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { waitForCopies } from '../ground/pins/wait-for-copies.ts'
+import { vouchForRef } from '../ground/pins/withheld-blocks.ts'
 import type { Content } from '../ground/reading/content.ts'
 import type { KeyOptions } from '../ground/reading/reading.ts'
 import { withFetchLimit } from '../ground/reading/size-limit.ts'
@@ -83,6 +85,7 @@ export async function fetchAndPin<T>(
   await options.onResolved?.({ root: resolved.root })
   const target = await resolveWithParents(content, resolved, { signal })
   await options.onResolved?.({ root: resolved.root, cid: target.cid })
+  await vouchForRef(state.pinning(), resolved, { ...target, signal })
 
   const isPlain = !resolved.isOutside && !resolved.space
   const stored = isPlain ? await pinWithoutFetch?.(target.cid, signal) : undefined

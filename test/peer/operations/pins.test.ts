@@ -71,7 +71,9 @@ function pinning({ standing = 'member', others = 3 }: { standing?: string; other
     },
   }) as unknown as PinningDeps['store']
   const damagedPins = { all: async () => [], missingFrom: async (root) => (blocks.has(root) ? undefined : root) }
-  return { store, damagedPins, clock, sizes: new DagSizes(), copies: 3, components: { members, pins: fakePins, roots } }
+  const servedContent = { isOpen: false, clearances: { lackingBelow: async () => [] } }
+  const components = { members, servedContent, pins: fakePins, roots }
+  return { store, servedContent, damagedPins, clock, sizes: new DagSizes(), copies: 3, components }
 }
 
 beforeEach(() => {

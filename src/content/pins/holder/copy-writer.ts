@@ -134,8 +134,8 @@ export class CopyWriter {
   keepPin(cid: CID, change: RootsChange): Promise<void> {
     const { roots, named } = this.#deps
 
-    // Adding a root again ends the expiry that it had outside the cluster.
-    const isAsWanted = roots.has(cid) && !roots.expiryOf?.(cid)
+    // Adding a root again ends the expiry and the requests that it had outside the cluster.
+    const isAsWanted = roots.has(cid) && !roots.expiryOf?.(cid) && !roots.requestsOf?.(cid).ids.length
     return isAsWanted ? named.change(change) : roots.add(cid, change)
   }
 

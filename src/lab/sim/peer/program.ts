@@ -287,6 +287,7 @@ export class PeerProgram implements Leaving {
   get #pinningDeps(): PinningDeps & { store: Store } {
     return {
       store: this.store,
+      servedContent: this.components.servedContent,
       sizes: this.#sizes,
       damagedPins: this.#damagedPins,
       components: this.components,

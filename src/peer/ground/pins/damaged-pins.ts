@@ -10,7 +10,6 @@ import { logged } from '../../../base/failures.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
 import { type Kind, keyOfNode, walkBlocks } from '../../../core/walk.ts'
-import { requestRootPrefix } from '../../home/tables.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import type { Operations } from '../in-flight.ts'
 
@@ -69,9 +68,7 @@ export class DamagedPins {
     const { store } = this.#deps
     if (this.#damaged.size === 0) return []
 
-    const requested = new Set(this.#requestedRoots().map(keyOfNode))
-    const isKept = (root: CID): boolean => store.pins.get(root) !== undefined || requested.has(keyOfNode(root))
-    return [...this.#damaged.values()].filter(({ root, missing }) => isKept(root) && !store.has(missing))
+    return [...this.#damaged.values()].filter(({ root, missing }) => store.pins.get(root) && !store.has(missing))
   }
 
   /** Checks all pins, unless nothing was lost or repaired since the last time. The check outlasts an aborted call. */
@@ -120,24 +117,13 @@ export class DamagedPins {
     const verdicts: Verdicts = new Map()
     const damaged = new Map<string, DamagedPin>()
 
-    for (const root of this.#roots()) {
+    for (const { cid: root } of this.#deps.store.pins.list()) {
       await breaks.due(options)
       const missing = await this.#firstMissing(root, verdicts, options)
       if (missing) damaged.set(keyOfNode(root), { root, missing })
     }
 
     return damaged
-  }
-
-  *#roots(): Generator<CID> {
-    for (const { cid } of this.#deps.store.pins.list()) yield cid
-    yield* this.#requestedRoots()
-  }
-
-  /** The content that the Pinning Service API keeps. */
-  #requestedRoots(): CID[] {
-    const { pins } = this.#deps.store
-    return pins.names(requestRootPrefix).flatMap((name) => pins.kept(name) ?? [])
   }
 
   async #firstMissing(root: CID, verdicts: Verdicts, { signal }: Abortable): Promise<CID | undefined> {

@@ -1,6 +1,7 @@
 // Ends the local pins whose time has come, unless a name points to them. There is no trash that could undo the effect of
 // a wrong clock. So the content of an ended pin stays under a root of its own until its time has demonstrably passed,
-// which on a machine that has run all the while is at once.
+// which on a machine that has run all the while is at once. Those roots are named `expired/ADDED/END/CID`.
+
 import type { CID } from 'multiformats/cid'
 import { chunksOf } from '../../../base/parallel.ts'
 import { dayMs } from '../../../base/quantities.ts'
@@ -9,12 +10,10 @@ import { expiryTagOf } from '../../../content/pins/name-tags.ts'
 import { requireConclusive } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Expiry } from '../../../core/roots.ts'
+import { expiredRootPrefix } from '../../home/tables.ts'
 import { nameLookup } from '../../node/named-content.ts'
 import { removeLocalRoot } from './local-pins.ts'
 import { clusterPins, type PinningDeps } from './pinning-deps.ts'
-
-/** The names of those roots are `expired/ADDED/END/CID`. */
-const expiredPrefix = 'expired/'
 
 /** The longest wait while a pin has an expiry, because timers do not notice that the clock was set. */
 const checkEveryMs = 600_000
@@ -100,7 +99,7 @@ export class LocalExpiry extends WakeableWorker {
 
     const { addedMs } = pin
     const isProven = untilProvenMs(components, { addedMs, atMs: expiry.atMs }) <= 0
-    const edits = isProven ? [] : [{ name: `${expiredPrefix}${addedMs}/${expiry.atMs}/${cid}`, root: cid }]
+    const edits = isProven ? [] : [{ name: `${expiredRootPrefix}${addedMs}/${expiry.atMs}/${cid}`, root: cid }]
     await removeLocalRoot(pinning, pin.cid, { ifExpiresMs: expiry.atMs, edits })
 
     if (isProven) this.#deps.collectSoon()
@@ -112,7 +111,7 @@ export class LocalExpiry extends WakeableWorker {
     const proven: string[] = []
     let delayMs = Number.POSITIVE_INFINITY
 
-    for (const name of store.pins.names(expiredPrefix)) {
+    for (const name of store.pins.names(expiredRootPrefix)) {
       const [, addedMs, atMs] = name.split('/').map(Number)
       const leftMs = untilProvenMs(components, { addedMs: addedMs!, atMs: atMs! })
       if (leftMs <= 0) proven.push(name)

@@ -28,7 +28,7 @@ interface LocalPinsDeps {
 }
 
 /** `edits` change other roots in the same transaction. */
-type Removal = Pick<RootEdit, 'isForNames' | 'ifExpiresMs'> & { edits?: RootEdit[] }
+type Removal = Pick<RootEdit, 'isForNames' | 'request' | 'isReplaced' | 'ifExpiresMs'> & { edits?: RootEdit[] }
 
 /** Adds a root to the local store. When this peer next runs as a member, it turns the root into a cluster pin. */
 export async function pinLocally(
@@ -38,8 +38,9 @@ export async function pinLocally(
     writer,
     tag,
     expiry,
+    request,
     ...labels
-  }: Pick<PinOptions, 'writer' | 'label' | 'defaultLabel' | 'tag'> & Pick<RootEdit, 'expiry'>,
+  }: Pick<PinOptions, 'writer' | 'label' | 'defaultLabel' | 'tag'> & Pick<RootEdit, 'expiry' | 'request'>,
 ): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
 
@@ -52,9 +53,9 @@ export async function pinLocally(
   const rows = table.prepare([{ delete: registeredRow }, ...repinned, ...relabeled])
 
   // The rows are written in the same transaction as the root. No other root changes, so `edits` is empty.
-  const change = { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true }
+  const change = { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true, keepsRequests: true }
   const label = labels.label ?? (mayHaveLabel(pinning, cid) ? undefined : labels.defaultLabel)
-  await rootsIn(pinning).add(cid, { ...change, label, expiry, isForNames: isOfAnyName(tag) })
+  await rootsIn(pinning).add(cid, { ...change, label, expiry, request, isForNames: isOfAnyName(tag) })
 }
 
 /** The label of a cluster pin is in its record, which cannot be read without a running peer. */
@@ -73,12 +74,13 @@ export function removeLocalRoot(
   { edits = [], ...conditions }: Removal = {},
 ): Promise<boolean> {
   const table = pinning.store.table(clusterTables.pins)
-  const unpinned = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
+  const endsPin = conditions.request === undefined && isClusterPin(table, cid)
+  const unpinned = endsPin ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
   const rows = table.prepare(unpinned)
   const reason: Reason =
     conditions.ifExpiresMs === undefined ? { kind: 'withdrawn', isVoluntary: true } : { kind: 'expired' }
 
-  return rootsIn(pinning).remove(cid, { ...conditions, edits, reason, rows })
+  return rootsIn(pinning).remove(cid, { ...conditions, edits, reason, rows, keepsRequests: true })
 }
 
 /** For content that is pinned under both versions of its CID: unpins `cid`, and keeps the content under `kept`. */
@@ -87,7 +89,7 @@ export function unpinOneVersion(pinning: LocalPinsDeps, { cid, kept }: { cid: CI
 
   // Both versions share one root. Adding it without `keepsOtherVersion` leaves it pinned only under `kept`.
   const roots = rootsIn(pinning)
-  return roots.add(kept, { edits: [], reason: superseded, rows, expiry: roots.expiryOf?.(kept) })
+  return roots.add(kept, { edits: [], reason: superseded, rows, keepsRequests: true, expiry: roots.expiryOf?.(kept) })
 }
 
 /** The other version of `cid`, if both are local pins. */

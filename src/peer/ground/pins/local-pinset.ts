@@ -17,7 +17,9 @@ import { noClusterCopies, notPinned, notRemoved, stillPinned, unpinnedInfo } fro
 import { overruledNote, withNote } from './pin-notes.ts'
 import { expiryOf, labelsOf, type PinRequestOptions } from './pin-request.ts'
 import type { PinningDeps } from './pinning-deps.ts'
-import type { Pinset, Requests, StoredDag } from './pinset-types.ts'
+import type { Pinset, Requests, StoredDag, UnpinRequest } from './pinset-types.ts'
+
+const keptByRequests = 'is kept by a request of the Pinning Service API, and stays until that request is deleted'
 
 export class LocalPinset implements Pinset {
   readonly needsSize = false
@@ -27,10 +29,16 @@ export class LocalPinset implements Pinset {
     this.#pinning = pinning
   }
 
-  async pin(cid: CID, request: PinRequestOptions, { writer, signal, tag }: StoredDag): Promise<PinInfo> {
+  async pin(cid: CID, request: PinRequestOptions, { writer, signal, tag, isRequest }: StoredDag): Promise<PinInfo> {
     const expiry = expiryOf(request)
     await this.#pinning.store.quota.admit(cid, { writer, signal }, () =>
-      pinLocally(this.#pinning, cid, { writer, tag, expiry, ...labelsOf(request) }),
+      pinLocally(this.#pinning, cid, {
+        writer,
+        tag,
+        request: isRequest ? tag : undefined,
+        expiry,
+        ...labelsOf(request),
+      }),
     )
 
     const info = this.#infoOf(cid, undefined)
@@ -42,7 +50,10 @@ export class LocalPinset implements Pinset {
     return withNote(overruled, overruledNote(request, overruled))
   }
 
-  async unpin(cid: CID): Promise<PinInfo> {
+  async unpin(cid: CID, { isReplaced }: UnpinRequest = {}): Promise<PinInfo> {
+    const { pins } = this.#pinning.store
+    if (pins.get(cid)?.isForRequests) throw new NodeError('NOT_PINNED', `${cid} ${keptByRequests}`)
+
     const info = { ...unpinnedInfo(cid.toString()), final: true }
 
     const otherVersion = otherLocalVersion(this.#pinning, cid)
@@ -51,16 +62,16 @@ export class LocalPinset implements Pinset {
       return { ...info, ...stillPinned(otherVersion.toString()) }
     }
 
-    const wasPinned = await removeLocalRoot(this.#pinning, cid)
+    const wasPinned = await removeLocalRoot(this.#pinning, cid, { isReplaced })
     if (!wasPinned) throw notPinned(cid)
 
-    return info
+    return pins.get(cid)?.isForRequests ? withNote(info, `the content ${keptByRequests}`) : info
   }
 
   async unpinExpected(cid: CID, expected: readonly string[]): Promise<boolean> {
     const { ids } = await this.requestsOf(cid)
     const isSamePin = ids.some((id) => expected.includes(id))
-    if (isSamePin) await this.unpin(cid)
+    if (isSamePin) await this.unpin(cid, { isReplaced: true })
 
     return isSamePin
   }
@@ -81,7 +92,7 @@ export class LocalPinset implements Pinset {
   async requestsOf(cid: CID): Promise<Requests> {
     const { store, components } = this.#pinning
     const pin = store.pins.get(cid)
-    const ids = pin && !pin.isForNames ? [pin.addedMs.toString()] : []
+    const ids = pin && !pin.isForNames && !pin.isForRequests ? [pin.addedMs.toString()] : []
     const { label } = localLabelOf(store.pins, components, cid)
     return { ids, isKeptByName: pin?.isForNames === true, copies: 0, label }
   }

@@ -83,7 +83,8 @@ export class LocalRepair extends WakeableWorker {
     if (damaged.length === 0 || !isOpen(running)) return damaged
 
     // A home directory that withholds a cluster's content must not ask strangers for it either.
-    const repairable = damaged.filter(({ root }) => running.components.publicPins?.isPublic(root) ?? true)
+    const { servedContent } = running.components
+    const repairable = damaged.filter(({ root }) => !servedContent.isOpen || servedContent.isPublicPin(root))
     await eachOf(repairable, pinsAtOnce, ({ root }) =>
       this.#fetchWhileKept(running, root, { signal }).catch((error: unknown) => {
         signal?.throwIfAborted()

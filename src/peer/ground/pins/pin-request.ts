@@ -23,7 +23,10 @@ import type { PinningDeps } from './pinning-deps.ts'
 export type PinRequestOptions = PinningOptions &
   Pick<AddOptions, 'expiresWith'> &
   Pick<PinOptions, 'defaultLabel'> &
-  DeployOptions
+  DeployOptions & {
+    /** The root was built here, from parts that have each passed `fetchWithheld`. */
+    isEdit?: boolean | undefined
+  }
 
 export interface ResolvedListener {
   /** Awaited before blocks are fetched: once the REF's `root` is known, and again with the `cid` that its path leads to. */

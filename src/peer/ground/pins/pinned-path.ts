@@ -44,10 +44,12 @@ export async function keepWayTo(
 
 /** Call it once the target is pinned. The parents are released together with that pin. */
 export async function keepParents(
-  { store, components }: PinningDeps,
-  { cid, parents }: PathTarget,
+  { store, servedContent, components }: PinningDeps,
+  { cid, parents: read }: PathTarget,
   { signal }: Abortable,
 ): Promise<void> {
+  // A stranger's path may lead through a withheld directory.
+  const parents = read.filter((block) => !servedContent.clearances.isLacking(block.cid))
   if (parents.length === 0) return
 
   // Reading a stored block does not lease it, so a collection may have deleted it since.

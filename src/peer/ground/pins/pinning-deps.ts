@@ -1,4 +1,5 @@
 // What the operations on pins work with (pinset.ts). A holder is a member that keeps a copy.
+
 import type { Clock } from '../../../base/clock.ts'
 import type { DagSizes } from '../../../content/files/read/dag-sizes.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
@@ -6,10 +7,12 @@ import type { Store } from '../../../content/store/open.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Components } from '../../node/assemble.ts'
+import type { ServedContent } from '../../node/served/served-content.ts'
 import type { DamagedPins } from './damaged-pins.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole' | 'lease' | 'writer' | 'quota'>
+  servedContent: Pick<ServedContent, 'clearances'>
   sizes: DagSizes
   damagedPins: DamagedPins
   components: Components | undefined

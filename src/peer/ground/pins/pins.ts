@@ -1,4 +1,5 @@
 // Pins content that is already stored here. It does not wait for copies.
+
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -12,6 +13,7 @@ import { ipnsRefIn, type PinRequestOptions, requireValidLabel } from './pin-requ
 import type { PinningDeps } from './pinning-deps.ts'
 import { pinsetOf } from './pinset.ts'
 import type { StoredDag } from './pinset-types.ts'
+import { fetchWithheld } from './withheld-blocks.ts'
 
 /** A fetch handles more blocks better, because it skips those below an earlier pin. */
 const storedBlocksMax = 16
@@ -19,7 +21,7 @@ const storedBlocksMax = 16
 /**
  * Pins a DAG whose blocks are all stored here and leased. When it resolves, the pin is durable here and the other
  * members have been asked for copies. `dagBytes` is the total size of the distinct blocks; it is measured if omitted.
- * Throws DAG_TOO_LARGE.
+ * Throws DAG_TOO_LARGE, and as `fetchWithheld` does.
  */
 export async function pinContent(
   pinning: PinningDeps,
@@ -35,6 +37,7 @@ export async function pinContent(
   let estimate: DagEstimate = { dagBytes: dagBytes ?? 0 }
   if (dagBytes === undefined && needsSize) estimate = await estimateOf(pinning, cid, { ...request, signal })
   requireWithin(request, estimate.dagBytes)
+  if (!request.isEdit) await fetchWithheld(pinning, cid, { signal })
 
   // An IPNS name as a label says that the name has made the pin (pin-of-ref.ts), so an existing pin does not get one.
   const isByName = ipnsRefIn(request.defaultLabel ?? '') !== undefined

@@ -8,12 +8,17 @@ import type { BriefPin, PinOptions } from '../../../content/pins/types.ts'
 import type { DamagedPin } from './damaged-pins.ts'
 import type { PinRequestOptions } from './pin-request.ts'
 
-export type StoredDag = Abortable & Pick<PinOptions, 'blocks' | 'streamed' | 'tag' | 'writer'>
+export interface StoredDag extends Abortable, Pick<PinOptions, 'blocks' | 'streamed' | 'tag' | 'writer'> {
+  /** `tag` is the ID of a request of the Pinning Service API. */
+  isRequest?: boolean | undefined
+}
 
 export interface UnpinRequest extends Abortable {
   /** Skips the trash. */
   now?: boolean | undefined
   isAutomatic?: boolean | undefined
+  /** A newer version takes its place, so an open peer goes on serving it until it is collected. */
+  isReplaced?: boolean | undefined
 }
 
 /** A request is one act of pinning. A pin has several if it was pinned more than once. */

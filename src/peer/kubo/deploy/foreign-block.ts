@@ -4,13 +4,13 @@
 import { CID } from 'multiformats/cid'
 import { PinsError } from '../../../content/pins/errors.ts'
 import { inlineBytes, keyOfBlock } from '../../../core/block.ts'
-import { type Visit, walkBlocks } from '../../../core/walk.ts'
+import { type Visit, type WalkOptions, walkBlocks } from '../../../core/walk.ts'
 import type { RpcDeps } from '../deps.ts'
 import type { KeyUploads } from './uploads.ts'
 
 type ReadingDeps = Pick<RpcDeps, 'peer' | 'linksOf' | 'clock' | 'random'>
 
-interface RuleDeps extends ReadingDeps, Pick<RpcDeps, 'publishing'> {
+interface RuleDeps extends ReadingDeps, Pick<RpcDeps, 'publishing' | 'needOnline'> {
   uploads: Pick<KeyUploads, 'isHere' | 'notElsewhere'>
 }
 
@@ -36,10 +36,15 @@ export async function findForeignBlock(
   const notUploaded = await uploads.notElsewhere(keyId, notUploadedHere, signal)
   const doubtful = new Map(notUploaded.map((cid) => [keyOfBlock(cid), cid]))
 
+  // What is below a denied node is not public through that publication.
+  const { rules } = deps.needOnline().components.takedowns
+  const isDenied = (node: CID): boolean => rules.verdictOnBlock(node) === 'denied'
+  const clear = (shown: CID): undefined => void doubtful.delete(keyOfBlock(shown))
+
   // A publication that has one of the blocks usually has the others too, such as the last version of a site.
   for (const [key, cid] of doubtful) {
     const publication = await publishing.publicationWith(cid, signal)
-    if (publication) await visitBlocks(deps, publication, (shown) => void doubtful.delete(keyOfBlock(shown)), signal)
+    if (publication) await visitBlocks(deps, publication, clear, signal, { skips: isDenied })
 
     if (doubtful.has(key)) return cid
   }
@@ -56,6 +61,7 @@ export function visitBlocks(
   root: CID,
   visit: (cid: CID) => ReturnType<Visit>,
   signal: AbortSignal,
+  options: Pick<WalkOptions, 'skips'> = {},
 ): Promise<void> {
   return peer.reading.run(`/ipfs/${root}`, 'ls', { isByKey: true, signal }, async (content, _resolved, signal) => {
     const readable = {
@@ -69,6 +75,6 @@ export function visitBlocks(
     }
 
     if (inlineBytes(root)) await visit(root)
-    await walkBlocks({ readable, linksOf, clock, random }, root, visitReadable, { signal })
+    await walkBlocks({ readable, linksOf, clock, random }, root, visitReadable, { ...options, signal })
   })
 }

@@ -146,7 +146,11 @@ export class FileTree {
 
     // Without an admin's rights, the holders keep a superseded root for the retention period, as after any removal.
     const isByKey = options.isByKey || !may(ledger, members.self, 'skipTrash')
-    await this.#deps.namedPins.set(fileTreeName, { root, value }, { ...options, isByKey, skipsTrash: true })
+    await this.#deps.namedPins.set(
+      fileTreeName,
+      { root, value },
+      { ...options, isByKey, skipsTrash: true, isEdit: true },
+    )
   }
 }
 

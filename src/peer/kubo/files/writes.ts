@@ -1,5 +1,6 @@
 // The calls that write to the file tree. New content is stored before the call waits for its turn, so that a slow
 // upload or fetch holds up no other call. None of them publishes anything.
+
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { AddRun } from '../../../content/files/add/add-run.ts'
@@ -11,7 +12,8 @@ import { FilesError } from '../../../content/files/errors.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
 import type { Profile } from '../../../content/files/unixfs/profiles.ts'
 import { attributesOf, fileBlock, type Part } from '../../../content/files/unixfs/unixfs.ts'
-import { type Block, impliedBytes } from '../../../core/block.ts'
+import type { Block } from '../../../core/block.ts'
+import { fetchWithheld, vouchForRef } from '../../ground/pins/withheld-blocks.ts'
 import { contentOf } from '../../ground/reading/content.ts'
 import { refusePrivateBlock } from '../../ground/reading/read-rules.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -86,18 +88,19 @@ export function copyIntoTree(
 
     // This walk takes no shortcuts, since every block must pass the checks.
     const plainLinksOf = deps.peer.reading.linksFor({ isByKey: caller.keyId !== undefined })
-    const linksOf = (block: Block): CID[] => plainLinksOf(block).map((cid) => refuseWithheld(deps, cid))
-    await content.fetchDag(refuseWithheld(deps, entry.cid), { linksOf, signal })
+    const linksOf = (block: Block): CID[] => plainLinksOf(block).map((cid) => refuseLinked(deps, cid))
+    await content.fetchDag(refuseLinked(deps, entry.cid), { linksOf, signal })
+
+    await vouchForRef(deps.pinning(), ref, { cid: entry.cid, signal })
+    await fetchWithheld(deps.pinning(), entry.cid, { signal })
 
     await changeTree({ ...context, signal }, copy(entry, to, options))
   })
 }
 
-/** An open peer serves its pins to everybody, and so would serve in the tree what it withholds otherwise. */
-function refuseWithheld({ needOnline }: RpcDeps, cid: CID): CID {
-  const { linkBlocks, publicPins } = needOnline().components
-  const isWithheld = linkBlocks?.mayServe(cid) === false || publicPins?.hasBlock(cid) === false
-  if (!isWithheld || impliedBytes(cid)) return cid
+/** An open peer serves its tree to everybody, which a client that copies a link's content may not expect. */
+function refuseLinked({ needOnline }: RpcDeps, cid: CID): CID {
+  if (needOnline().components.servedContent.refusalOf(cid, 'store') !== 'link') return cid
 
   throw new NodeError('ACCESS_DENIED', 'the source has content that is not public, and the file tree is; pin it first')
 }

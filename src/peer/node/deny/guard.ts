@@ -6,17 +6,17 @@ import type { BlockReader, BlockStore } from '../../../core/ports.ts'
 import type { Ref } from '../../../core/ref.ts'
 import { keyOfNode } from '../../../core/walk.ts'
 import { NodeError } from '../../home/errors.ts'
+import type { DeniedBlocks } from '../served/denied-blocks.ts'
 import { denyLimits } from './limits.ts'
 import { type ContentPath, type PathRoot, rootOfCid, rootOfName } from './roots.ts'
 import type { DenyRules } from './rules.ts'
 import { Survey, type SurveyDeps } from './survey.ts'
-import type { WithheldBlocks } from './withheld.ts'
 
 interface GuardDeps extends Pick<SurveyDeps, 'clock'> {
   readable: BlockStore
   rules: DenyRules
   /** Set where strangers choose the CID, and so could ask for the parts of denied content. */
-  withheld?: WithheldBlocks
+  withheld?: DeniedBlocks
 }
 
 /** It does not say which rule applies, since a double hash is meant to hide that. */

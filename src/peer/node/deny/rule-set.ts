@@ -68,6 +68,11 @@ export class RuleSet {
     return this.#hashCodes.size > 0 || this.#hasRulesForAnyRoot || this.#rootsWithPaths.has(tagOf(root.key))
   }
 
+  /** Like `mayMatchBelow`, for the rules that name this root openly. */
+  namesPathsBelow(root: PathRoot): boolean {
+    return this.#rootsWithPaths.size > 0 && this.#rootsWithPaths.has(tagOf(root.key))
+  }
+
   /** The keys of all rules that would match. */
   #keysOf({ root, path }: ContentPath): string[] {
     const mayHavePlainRule = this.#hasPlainRules && (path === '' || this.#rootsWithPaths.has(tagOf(root.key)))

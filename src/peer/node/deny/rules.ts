@@ -149,6 +149,10 @@ export class DenyRules {
     return verdict === 'none' ? undefined : verdict
   }
 
+  namesPathsBelow(root: PathRoot): boolean {
+    return this.#orderedSets().some(({ rules }) => rules.namesPathsBelow(root))
+  }
+
   mayMatchBelow(root: PathRoot): boolean {
     return this.#orderedSets().some(({ rules }) => rules.mayMatchBelow(root))
   }

@@ -19,7 +19,7 @@ import type { DenyRules } from './rules.ts'
 export interface SurveyDeps {
   /** A block that it cannot read counts as one without links. */
   reader: BlockReader
-  rules: Pick<DenyRules, 'verdictOnBlock' | 'deniesPath' | 'mayMatchBelow'>
+  rules: Pick<DenyRules, 'verdictOnBlock' | 'deniesPath' | 'mayMatchBelow' | 'namesPathsBelow'>
   clock: Clock
 }
 
@@ -27,6 +27,11 @@ interface Visitor extends Abortable {
   /** Nothing below this block is visited. */
   onDenied(cid: CID): void
   onServed?(cid: CID): void
+  /**
+   * True for a node whose children need no visit. It is asked unless a rule names a path to them openly. `hasPaths`: a
+   * double hash, or a rule for any root, may still name one.
+   */
+  skips?(node: CID, hasPaths: boolean): boolean
 }
 
 interface Step {
@@ -74,6 +79,9 @@ export class Survey {
 
     this.#visitor.onServed?.(cid)
     if (!node) return []
+
+    const isNamed = paths.some(({ root }) => rules.namesPathsBelow(root))
+    if (!isNamed && this.#visitor.skips?.(cid, node.isDirectory && paths.length > 0)) return []
 
     if (paths.length === 0 || !node.isDirectory) {
       if (this.#expanded.has(keyOfNode(cid))) return []

@@ -1,5 +1,6 @@
 // Takedowns on one machine: its copy of the rules, the blocks that it withholds, and the guards for its ways out. It
 // follows the cluster's records only once it stores one, is told of one, or serves a stranger, so others pay nothing.
+
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -15,18 +16,17 @@ import { may, type Rights } from '../../../core/rights.ts'
 import type { Members } from '../../../network/members/members.ts'
 import type { AnnouncerDeps } from '../../../network/routing/announcer-deps.ts'
 import { NodeError } from '../../home/errors.ts'
-import { publicRootPrefix, requestRootPrefix } from '../../home/tables.ts'
 import { RecordFollower, type RecordMirror } from '../record-follower.ts'
+import { DeniedBlocks } from '../served/denied-blocks.ts'
 import { DenyGuard } from './guard.ts'
 import { denyTimes } from './limits.ts'
 import { denyPrefix, entryOf } from './record.ts'
 import { DenyRules, type FetchList } from './rules.ts'
-import { WithheldBlocks } from './withheld.ts'
 
 interface TakedownsDeps {
   store: Store
   readable: BlockStore
-  isOpen: boolean
+  servedContent: { publicRoots(): Iterable<CID> }
   clock: Clock
   log: CountingLog
 }
@@ -46,7 +46,7 @@ const backgroundShare = 0.1
 export class Takedowns extends WakeableWorker {
   readonly name = 'applying takedowns'
   readonly rules: DenyRules
-  readonly withheld: WithheldBlocks
+  readonly withheld: DeniedBlocks
   /** For strangers who ask by CID. */
   readonly publicGuard: DenyGuard
   /** For those who get what is below one root, or are on this machine. Content that shares a block is not affected. */
@@ -68,8 +68,8 @@ export class Takedowns extends WakeableWorker {
     super()
     const { store, readable, clock } = deps
     const rules = new DenyRules(deps)
-    const table = store.table('deny-blocks')
-    const withheld = new WithheldBlocks({ reader: readable, rules, table, servedRoots: () => servedRoots(deps), clock })
+    const servedRoots = () => deps.servedContent.publicRoots()
+    const withheld = new DeniedBlocks({ reader: readable, rules, store, servedRoots, clock })
 
     this.#deps = deps
     this.rules = rules
@@ -117,13 +117,11 @@ export class Takedowns extends WakeableWorker {
     await abortable(this.#settle(this.#closed.signal), signal)
   }
 
-  /** Call it before a root is served, with its blocks stored. Throws while a list is missing, since it may deny them. */
-  async admitPublication(root: CID, options: Abortable): Promise<void> {
+  /** Call it before a publication is served. Throws while a list is missing, since it may deny its blocks. */
+  async requireAllLists(options: Abortable): Promise<void> {
     await this.ready(options)
     const [missing] = this.rules.missingLists()
     if (missing) throw new NodeError('CONTENT_DENIED', `the denylist '${missing[1].name}' has not arrived yet`)
-
-    await this.withheld.admit(root, options)
   }
 
   /** The DHT for an announcer. The records of withheld blocks are dropped, however they have come to be queued. */
@@ -159,7 +157,7 @@ export class Takedowns extends WakeableWorker {
     }
 
     this.#lastStepMs = hasListed ? clock.monotonicMs() - startedMs : 0
-    return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
+    return { next: 'later', delayMs: this.withheld.dueInMs }
   }
 
   async #settle(signal: AbortSignal): Promise<void> {
@@ -222,15 +220,5 @@ export class Takedowns extends WakeableWorker {
     this.#cancelCatchUp?.()
     this.#isReady = true
     this.#caughtUp.resolve()
-  }
-}
-
-/** A member serves its public copies, and an open peer its pins. */
-function* servedRoots({ store: { pins }, isOpen }: TakedownsDeps): Generator<CID> {
-  if (isOpen) for (const { cid } of pins.list()) yield cid
-
-  for (const name of pins.names(isOpen ? requestRootPrefix : publicRootPrefix)) {
-    const root = pins.kept(name)
-    if (root) yield root
   }
 }

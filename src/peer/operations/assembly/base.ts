@@ -8,10 +8,12 @@ import type { ThumbnailsDeps } from '../../thumbnails/thumbnails.ts'
 import type { SetupDeps } from '../setup/setup.ts'
 
 /** What a peer gets from outside: `openPeer` passes the real implementations, and the simulator its own. */
-export type PeerPorts = OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'> & Pick<SetupDeps, 'openOther'>
+export type PeerPorts = Omit<OnlineDeps, 'servedContent'> &
+  Pick<ThumbnailsDeps, 'thumbnailCache'> &
+  Pick<SetupDeps, 'openOther'>
 
 export interface PeerBase {
-  ports: PeerPorts
+  ports: PeerPorts & Pick<OnlineDeps, 'servedContent'>
   state: PeerState
   operations: Operations
   activities: Activities

@@ -21,10 +21,12 @@ export class Lifetime {
 
     // These close in reverse order, after everything that `goOnline` adds.
     this.#scope.use(opened)
+    this.#scope.use(parts.ports.servedContent)
     this.#scope.use(parts.lifecycle)
     this.#scope.use(parts.monitor)
     this.#scope.use(parts.thumbnails)
     this.#scope.defer(() => parts.operations.stop())
+    this.#scope.defer(() => parts.ports.servedContent.stop())
     // The operations wait for their commits, which without a majority would last until their deadline.
     this.#scope.defer(() => parts.state.online()?.objects?.abortCommits())
     this.#scope.use(parts.devices)

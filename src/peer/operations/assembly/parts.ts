@@ -1,5 +1,6 @@
 // Assembles the components of a peer. Some constructors read the clock or draw random numbers, so recorded simulator
 // seeds depend on their order. A component that needs one that is built later gets a function that reaches it.
+
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { Activities } from '../../../core/activities.ts'
@@ -18,6 +19,7 @@ import type { WaitDeps } from '../../health/wait/deps.ts'
 import { peerWait } from '../../health/wait/wait.ts'
 import type { Config } from '../../home/config.ts'
 import { OnlineLifecycle } from '../../node/online-lifecycle.ts'
+import { ServedContent } from '../../node/served/served-content.ts'
 import { Overview } from '../overview/overview.ts'
 import { PageLinks } from '../page-links.ts'
 import type { PeerBase, PeerPorts } from './base.ts'
@@ -37,12 +39,14 @@ export interface PeerParts extends PeerBase, ContentParts, FolderParts, SharingP
   startedMs: number
 }
 
-export function assembleParts(ports: PeerPorts, config: Config, backgroundPins: WaitDeps['backgroundPins']): PeerParts {
-  const { store, linksOf, clock, random, log } = ports
+export function assembleParts(given: PeerPorts, config: Config, backgroundPins: WaitDeps['backgroundPins']): PeerParts {
+  const { store, linksOf, clock, random, log } = given
+  const servedContent = new ServedContent({ store, linksOf, clock, random, log }, { isOpen: config.network === 'open' })
+  const ports = { ...given, servedContent }
   const operations = new Operations()
   const isMember = (): boolean => clusterPins(state.pinning()) !== undefined
   const damagedPins = new DamagedPins({ store, linksOf, operations, isMember, clock, random, log })
-  const state = peerState({ store, damagedPins, clock }, () => lifecycle)
+  const state = peerState({ store, servedContent, damagedPins, clock }, () => lifecycle)
   const base: PeerBase = { ports, state, operations, activities: new Activities(clock) }
 
   const content = assembleContent(base)

@@ -68,6 +68,7 @@ export function assembleSharing(
 
   const links: Links = new Links({
     store,
+    servedContent: ports.servedContent,
     operations,
     peer: lifecycle,
     needOnline,

@@ -1,5 +1,6 @@
 // One edit of a directory, up to the moment at which the new tree is completely stored. Until the run is disposed of,
 // garbage collection keeps the original tree, the linked content and all new blocks, so the caller pins before that.
+
 import type { CID } from 'multiformats/cid'
 import type { DirPutOptions } from '../../../api/dir.ts'
 import { Scope } from '../../../base/scope.ts'
@@ -12,8 +13,10 @@ import { type Block, isPrivateBlock } from '../../../core/block.ts'
 import type { BlockReader, BlockWriter, Lease } from '../../../core/ports.ts'
 import type { Ref } from '../../../core/ref.ts'
 import { addLocalPath } from '../../ground/local-paths/added-path.ts'
+import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
+import { vouchForRef } from '../../ground/pins/withheld-blocks.ts'
 import { type Content, contentOf } from '../../ground/reading/content.ts'
-import type { KeyOptions, Reading } from '../../ground/reading/reading.ts'
+import type { KeyOptions, Reading, Resolved } from '../../ground/reading/reading.ts'
 import { withFetchLimit } from '../../ground/reading/size-limit.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
@@ -25,6 +28,7 @@ export interface EditRunDeps extends Pick<OnlineDeps, 'readable'> {
   home: Home
   reading: Reading
   needOnline: () => Online
+  pinning: () => PinningDeps
 }
 
 export type EditOptions = DirPutOptions & KeyOptions & { signal: AbortSignal }
@@ -70,6 +74,7 @@ export class EditRun implements AsyncDisposable {
     const root = await tree.finish()
     await this.#writer.flush({ signal })
     await this.#complete(content, root)
+    await vouchForRef(this.#deps.pinning(), resolved, { cid: original.cid, signal })
     return root
   }
 
@@ -134,11 +139,12 @@ export class EditRun implements AsyncDisposable {
     const entry = entryOf(block)
     this.#options.deployment?.builtFrom(entry.cid)
     await this.#complete(content, entry.cid)
+    await vouchForRef(this.#deps.pinning(), resolved, { cid: entry.cid, signal: this.#options.signal })
     return entry
   }
 
   /** Refuses private content: fetching it would reveal its CID, and pinning it would store it unencrypted. */
-  async #resolve(ref: string): Promise<Ref> {
+  async #resolve(ref: string): Promise<Resolved> {
     const { isByKey, signal } = this.#options
     const resolved = await this.#deps.reading.resolve(ref, { isLasting: true, isByKey, signal })
     if (!resolved.space && !isPrivateBlock(resolved.root)) return resolved

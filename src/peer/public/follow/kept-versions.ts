@@ -1,6 +1,7 @@
 // Keeps and releases the versions of follows. Each follow holds a version under a root of its own, which is set before
 // the version is pinned and released after it is unpinned, so the roots also list what a crash has left to release.
 // The pin is of the kind that names make: ending it leaves a pin alone that the user has made.
+
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -13,6 +14,7 @@ import { keepParents, type PathTarget } from '../../ground/pins/pinned-path.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
 import { pinContent } from '../../ground/pins/pins.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
+import type { UnpinRequest } from '../../ground/pins/pinset-types.ts'
 import { decide, nameInTheWay, type SuccessorDeps, statusIfPinned } from '../../ground/pins/replace/successor.ts'
 import type { NameFollow } from './row.ts'
 import { StoredVersion } from './stored-version.ts'
@@ -27,6 +29,8 @@ export interface Ending extends Abortable {
   /** Skips the trash. */
   now?: boolean | undefined
 }
+
+type Removal = Pick<UnpinRequest, 'isReplaced'>
 
 const prefixOf = ({ id }: NameFollow): string => `follow/${id}/`
 const rootNameOf = (follow: NameFollow, cid: CID): string =>
@@ -54,7 +58,8 @@ export class KeptVersions {
     const keepsPath = parents.length > 0 && pinning.components?.isAlone === true
 
     // The paths to a part end with its pin, and would pile up while only the rest of the author's content changes.
-    if (keepsPath && cid.equals(follow.current?.cid)) await this.#turns.run(() => this.#unpinLocally(follow, cid))
+    if (keepsPath && cid.equals(follow.current?.cid))
+      await this.#turns.run(() => this.#unpinLocally(follow, cid, { isReplaced: true }))
 
     const info = await pinContent(pinning, cid, { copies, label, defaultLabel: ref }, { tag: followTagOf(id), signal })
     if (keepsPath) await keepParents(pinning, { cid, parents }, { signal })
@@ -65,7 +70,7 @@ export class KeptVersions {
   async isPinned(follow: NameFollow, cid: CID, options: Abortable): Promise<boolean> {
     const pinning = this.#deps.pinning()
     const requests = await clusterPins(pinning)?.requestsOf(cid, options)
-    if (!requests) return rootsIn(pinning).has(cid)
+    if (!requests) return rootsIn(pinning).has(cid) && !pinning.store.pins.get(cid)?.isForRequests
 
     return requests.isPartial || requests.ids.some((id) => tagOf({ id }) === followTagOf(follow.id))
   }
@@ -88,7 +93,7 @@ export class KeptVersions {
       const current = await StoredVersion.of(store, follow.current?.cid, options)
       const earlier = await StoredVersion.of(store, cid, options)
       await store.spareReleased(cid, earlier.bytes(current))
-      await this.#release(follow, cid, options)
+      await this.#release(follow, cid, { ...options, isReplaced: true })
     }
   }
 
@@ -126,23 +131,24 @@ export class KeptVersions {
     return (await nameInTheWay(this.#deps, cid, options)) !== undefined
   }
 
-  async #release(follow: NameFollow, cid: CID, { now = false, signal }: Ending): Promise<void> {
+  async #release(follow: NameFollow, cid: CID, { now = false, isReplaced, signal }: Ending & Removal): Promise<void> {
     const pins = clusterPins(this.#deps.pinning())
     // An automatic removal would leave every version in the holders' custody, where a stranger could fill their disks.
     if (follow.isPinned) await pins?.unpin(cid, { tag: followTagOf(follow.id), isFinal: now, signal })
 
     await this.#turns.run(async () => {
-      if (follow.isPinned && !pins) await this.#unpinLocally(follow, cid)
+      if (follow.isPinned && !pins) await this.#unpinLocally(follow, cid, { isReplaced })
       await this.#deps.store.pins.release([rootNameOf(follow, cid)], { kind: 'withdrawn' })
     })
   }
 
   /** Must run in a turn. */
-  async #unpinLocally(follow: NameFollow, cid: CID): Promise<void> {
+  async #unpinLocally(follow: NameFollow, cid: CID, removal: Removal): Promise<void> {
     const { store, follows, pinning } = this.#deps
     const others = follows().filter(({ id, isPinned }) => id !== follow.id && isPinned)
     const isShared = others.some((other) => store.pins.kept(rootNameOf(other, cid)))
 
-    if (!isShared && store.pins.get(cid)?.isForNames) await removeLocalRoot(pinning(), cid, { isForNames: true })
+    if (!isShared && store.pins.get(cid)?.isForNames)
+      await removeLocalRoot(pinning(), cid, { ...removal, isForNames: true })
   }
 }

@@ -9,7 +9,7 @@ import { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { Seen } from '../../../content/files/read/dag.ts'
-import { impliedBytes, inlineBytes, isPrivateBlock } from '../../../core/block.ts'
+import { inlineBytes, isPrivateBlock } from '../../../core/block.ts'
 import { ipnsKeyOf } from '../../../core/ipns-name.ts'
 import type { BlockReader, FetchReport, Lease, LinksOf } from '../../../core/ports.ts'
 import { isOwnIpnsName } from '../../ground/pins/pin-of-ref.ts'
@@ -19,7 +19,6 @@ import { type MatchedRef, resolveRef } from '../../ground/reading/refs.ts'
 import { withFetchLimit } from '../../ground/reading/size-limit.ts'
 import { refuseOnStorage } from '../../ground/role-guard.ts'
 import { NodeError } from '../../home/errors.ts'
-import { servingRuleOf } from '../../node/network-wiring.ts'
 import type { openPublicNetwork } from '../outside/outside.ts'
 import { outsideResolvers, type PublicReadingDeps } from '../outside/public-reading.ts'
 import type { ReserveWatch } from './reserve.ts'
@@ -125,10 +124,10 @@ export class VersionSource implements AsyncDisposable {
       ? await (await this.#openOutside()).contentOf(root, { signal, onProgress, beforeWrite })
       : contentOf({ store: ports.readable, online }, { root, lease, signal, onProgress })
 
-    const mayServe = isOutside ? undefined : servingRuleOf(online.components)
+    const { isLacking } = online.components.servedContent.clearances
     const checked = (cid: CID): CID => {
       if (isPrivateBlock(cid)) throw new FilesError('DAG_INVALID', 'it links to a block of a private folder')
-      if (mayServe?.(cid) === false && !impliedBytes(cid) && ports.readable.has(cid)) throw new WithheldLink()
+      if (!isOutside && isLacking(cid) && ports.readable.has(cid)) throw new WithheldLink()
       return cid
     }
     const reader: BlockReader = {

@@ -52,15 +52,14 @@ function tryDecode<T>(decode: () => T): T | undefined {
 }
 
 export interface Contents {
-  /** The stored blocks, by `keyOfBlock`. */
-  keys: Set<string>
   storedBytes: number
   isWhole: boolean
 }
 
 /** Walks the stored part of a DAG without reading its file data. Throws DAG_TOO_LARGE, and as `publicLinks` does. */
 export async function storedContents(store: BlockStore, root: CID, { signal }: Abortable): Promise<Contents> {
-  const contents = { keys: new Set<string>(), storedBytes: 0, isWhole: true }
+  const contents = { storedBytes: 0, isWhole: true }
+  const keys = new Set<string>()
   // The nodes whose links have been followed, by codec and key. The key alone would not do: the same bytes can be a
   // node with links under one codec, and a leaf under another.
   const expanded = new Set<string>()
@@ -75,11 +74,11 @@ export async function storedContents(store: BlockStore, root: CID, { signal }: A
     }
 
     const key = keyOfBlock(cid)
-    if (!contents.keys.has(key)) {
-      contents.keys.add(key)
+    if (!keys.has(key)) {
+      keys.add(key)
       contents.storedBytes += store.sizeOf(cid) ?? 0
     }
-    if (contents.keys.size > blocksMax)
+    if (keys.size > blocksMax)
       throw new FilesError('DAG_TOO_LARGE', `${root} has over ${blocksMax} blocks; publish it in parts`)
 
     const node = `${cid.code}/${key}`

@@ -4,7 +4,7 @@ import * as commands from '../../../advice/commands.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { isLocalFailure } from '../../../base/failures.ts'
+import { handledElsewhere, isLocalFailure } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
@@ -21,7 +21,7 @@ const retryPauses = { firstMs: 1_000, mostMs: 60_000 }
 
 interface CopyWorkerDeps {
   table: CopyTable
-  copies: Pick<ServedCopies, 'complete' | 'release'>
+  copies: Pick<ServedCopies, 'complete' | 'hide' | 'release'>
   clock: Clock
   log: Log
 }
@@ -81,13 +81,17 @@ export class CopyWorker extends WakeableWorker implements AsyncDisposable {
   }
 
   #noteQueued(id: string): void {
+    const { table, copies } = this.#deps
+    const row = table.get(id)
+    // `release` hides the copy again, and reports a failure.
+    if (row && !row.isPublished) copies.hide(rootOf(row)).catch(handledElsewhere)
+
     this.wake()
     const attempt = this.#attempts.get(id)
     if (!attempt) return
 
     attempt.isOutdated = true
-    if (attempt.isPublished !== this.#deps.table.isPublished(id))
-      attempt.controller.abort(new Error(`${id} has changed`))
+    if (attempt.isPublished !== table.isPublished(id)) attempt.controller.abort(new Error(`${id} has changed`))
   }
 
   #begin(id: string, row: CopyRow): void {

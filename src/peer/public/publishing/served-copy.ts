@@ -1,19 +1,23 @@
 // Stores and releases one publication on a serving member. That member need not be one of those that store the pin, so
 // it keeps the whole DAG under a named root of its own. If it does store the pin, the blocks are still stored only once.
+
 import { CID } from 'multiformats/cid'
+import { Breaks } from '../../../base/breaks.ts'
+import { logged } from '../../../base/failures.ts'
 import { Scope } from '../../../base/scope.ts'
 import { PinsError } from '../../../content/pins/errors.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
 import { spaceFor, spareOf } from '../../../content/store/disk-space.ts'
 import type { HeldCount, Lease } from '../../../core/ports.ts'
+import { prefixed } from '../../../core/prefixed.ts'
 import { formatSize } from '../../../core/units.ts'
 import type { Announcer } from '../../../network/routing/announcer.ts'
+import { clearTable } from '../../home/change.ts'
 import type { Config } from '../../home/config.ts'
 import { publicRootPrefix } from '../../home/tables.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import type { PublicBlockIndex } from './block-index.ts'
 import { type Contents, publicLinks, storedContents } from './contents.ts'
-import { type CopyTable, copyIdOf, type Obstacle } from './copy-table.ts'
+import { type CopyTable, copyIdOf, type Obstacle, rootOf } from './copy-table.ts'
 
 export const copiesTable = 'public-copies'
 /** The roots of copies that are no longer served, and wait for their release. */
@@ -24,11 +28,10 @@ export function hasPublicCopies(store: OnlineDeps['store']): boolean {
   return hasRows || [publicRootPrefix, endedPrefix].some((prefix) => store.pins.names(prefix).length > 0)
 }
 
-interface CopiesDeps extends Pick<OnlineDeps, 'home' | 'store'> {
+interface CopiesDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock' | 'log'> {
   online: Online
   config: () => Config
   table: CopyTable
-  index: PublicBlockIndex
   /** Undefined while there is no public host. */
   announcer: () => Announcer | undefined
 }
@@ -76,9 +79,46 @@ export class ServedCopies {
     }
   }
 
+  /** Makes the index of served blocks agree with the table, which an earlier release or a crash may have left ahead. */
+  async adoptIndex(signal: AbortSignal): Promise<void> {
+    const { store, table, online } = this.#deps
+    const { servedContent } = online.components
+    const breaks = new Breaks(this.#deps.clock)
+
+    for (const root of servedContent.index.roots()) {
+      await this.hide(root)
+      await breaks.due({ signal })
+    }
+
+    for (const id of table.ids()) {
+      const row = table.get(id)
+      const isLacking = row?.isPublished && !row.isQueued && !row.obstacle && !servedContent.index.isRoot(rootOf(row))
+      if (isLacking) await this.#show(rootOf(row), { isChecked: true })
+      await breaks.due({ signal })
+    }
+
+    const deleteEarlierIndex = async (): Promise<void> => {
+      for (const prefix of ['block/', 'part/', 'bytes/']) await clearTable(prefixed(store.table(copiesTable), prefix))
+    }
+    await servedContent.save().then(deleteEarlierIndex).catch(logged(this.#deps.log, 'save the index of served blocks'))
+  }
+
+  /** Stops serving a copy, unless it is published. */
+  hide(cid: CID): Promise<void> {
+    return this.#deps.online.components.servedContent.leave(cid, { isWanted: () => this.#isPublished(cid) })
+  }
+
+  #show(cid: CID, { isChecked }: { isChecked: boolean }): Promise<void> {
+    return this.#deps.online.components.servedContent.enter(cid, { isWanted: () => this.#isPublished(cid), isChecked })
+  }
+
+  #isPublished(cid: CID): boolean {
+    return this.#deps.table.isPublished(copyIdOf(cid))
+  }
+
   /** Stores what is missing, and then shows and announces the blocks. Throws NO_ROOM, and as a fetch does. */
   async complete(cid: CID, signal: AbortSignal): Promise<undefined> {
-    const { store, index, online, announcer } = this.#deps
+    const { store, online, announcer } = this.#deps
     const id = copyIdOf(cid)
 
     let contents = await storedContents(store, cid, { signal })
@@ -88,21 +128,23 @@ export class ServedCopies {
     }
     if (!contents.isWhole) throw new PinsError('NOT_KEPT', 'some of its blocks cannot be read')
 
-    await online.components.takedowns.admitPublication(cid, { signal })
-    await index.add(id, contents.keys, signal)
+    await online.components.takedowns.requireAllLists({ signal })
+    await this.#show(cid, { isChecked: false })
+    await online.components.servedContent.save()
     await announcer()?.announce(cid, { signal })
   }
 
   /** Withdraws an unpublished copy from the DHT and releases it, unless the result says why it has to stay. */
   async release(cid: CID, signal: AbortSignal): Promise<Obstacle | undefined> {
-    const { store, index, online, announcer } = this.#deps
+    const { store, online, announcer } = this.#deps
     const id = copyIdOf(cid)
 
     // Rename the root, so that `isKept` and `adoptRoots` no longer take it for a published one.
     if (this.isKept(id)) await store.pins.keep(endedPrefix + id, cid, { drops: publicRootPrefix + id })
+    await this.hide(cid)
     online.components.takedowns.withheld.release()
     await announcer()?.withdraw(cid, { signal })
-    await index.remove(id, signal)
+    await online.components.servedContent.save()
 
     if (!store.pins.kept(endedPrefix + id)) return undefined
     if (await this.#isLastCopy(cid, signal)) return { kind: 'needed', why: 'no other member has a copy yet' }

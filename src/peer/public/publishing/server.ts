@@ -1,12 +1,13 @@
 // Runs on a member that serves published content, and connects the parts that do so: the follower of the records, the
 // worker that stores the copies, and the public host. Once serving is turned off, it only releases the copies. When a
 // publication ends, its copy is first hidden, then withdrawn from the DHT, and finally released.
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import { abortable } from '../../../base/abort.ts'
 import { sleep } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
-import { logged } from '../../../base/failures.ts'
+import { logged, waitCancelled } from '../../../base/failures.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { Scope } from '../../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../../base/worker.ts'
@@ -16,13 +17,13 @@ import type { NameDht } from '../../../network/routing/name-announcer.ts'
 import type { Config } from '../../home/config.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { RecordFollower } from '../../node/record-follower.ts'
+import type { ServedContent } from '../../node/served/served-content.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
-import { PublicBlockIndex } from './block-index.ts'
 import { CopyTable, copyIdOf, rootOf } from './copy-table.ts'
 import { CopyWorker, untilWoken } from './copy-worker.ts'
 import { mirrorOf } from './mirror.ts'
 import { openPublicHost, type PublicHost } from './public-host.ts'
-import { addressesMax, type CopyState, containingMax, type RecordState, type Report } from './reports.ts'
+import { addressesMax, type CopyState, type RecordState, type Report } from './reports.ts'
 import { copiesTable, ServedCopies } from './served-copy.ts'
 
 /** Concurrent announcements that users wait for. A member whose request is left out repeats it. */
@@ -31,6 +32,8 @@ const urgentMax = 16
 const rootsPerSlice = 256
 /** With more queued copies than this, a report assumes that one of them is still being fetched. */
 const queuedCheckedMax = 100
+/** Blocks are often lost many at a time, and then share one check of the copies. */
+const lossesGatherMs = 250
 
 interface ServerDeps extends Pick<OnlineDeps, 'home' | 'store' | 'linksOf' | 'clock' | 'random' | 'log' | 'activity'> {
   online: Online
@@ -49,7 +52,7 @@ export class PublicServer implements Worker, AsyncDisposable {
   readonly #wantsHost: boolean
   readonly #scope = new Scope()
   readonly #table: CopyTable
-  readonly #index: PublicBlockIndex
+  readonly #served: ServedContent
   readonly #copies: ServedCopies
   /** Undefined if this member does not serve. */
   readonly #follower: RecordFollower | undefined
@@ -61,17 +64,17 @@ export class PublicServer implements Worker, AsyncDisposable {
   readonly #closed = new AbortController()
   #host: PublicHost | undefined
   #failure: string | undefined
+  #cancelRecheck: (() => void) | undefined
 
   constructor(deps: ServerDeps, { isServing }: { isServing: boolean }) {
     const { store, online, clock, log } = deps
     const table = new CopyTable(store.table(copiesTable))
-    const index = new PublicBlockIndex(store.table(copiesTable))
     this.#deps = deps
     this.#wantsHost = deps.config()['public.listen'].length > 0
     this.#table = table
-    this.#index = index
+    this.#served = online.components.servedContent
 
-    this.#copies = new ServedCopies({ ...deps, table, index, announcer: () => this.#host?.announcer })
+    this.#copies = new ServedCopies({ ...deps, table, announcer: () => this.#host?.announcer })
     this.#copies.adoptRoots({ isServing })
     this.#scope.defer(store.countHeld(() => this.#copies.count()))
 
@@ -85,14 +88,18 @@ export class PublicServer implements Worker, AsyncDisposable {
     this.#follower = new RecordFollower(followerDeps, { what: 'publications', prefix: publicationPrefix }, this.#scope)
 
     const hasTakedowns = takedowns.ready()
+    const hasIndex = this.#copies.adoptIndex(this.#closed.signal).catch(waitCancelled)
+    this.#scope.defer(() => hasIndex)
     this.#follower.onListed = async () => {
       await hasTakedowns
+      await hasIndex
       this.#hasListed = true
       this.#listed.resolve()
     }
     if (deps.config()['public.gateway']) this.#scope.defer(deps.publicNames.announceIn(noDht))
     runWorkers(this.#scope, deps, this.#wantsHost ? [this.#follower, this] : [this.#follower])
 
+    this.#scope.defer(() => this.#cancelRecheck?.())
     this.#scope.defer(store.onLost((cid) => this.#recheck(cid)))
     if (store.hasLosses) this.#recheck(undefined)
   }
@@ -120,12 +127,16 @@ export class PublicServer implements Worker, AsyncDisposable {
   /** Resolves when `isShown` can be relied on, or this server has closed. */
   async ready(signal: AbortSignal): Promise<void> {
     if (this.#follower && !this.#hasListed) await abortable(this.#listed.promise, signal)
+    await this.#served.ready(signal)
   }
 
   /** Whether a block is part of a publication that this member serves. */
   isShown(cid: CID): boolean {
-    if (!this.#hasListed || this.#closed.signal.aborted) return false
-    return this.#index.copiesWith(cid).some((id) => this.#table.isPublished(id))
+    return this.#isOpen && this.#served.isOffered(cid)
+  }
+
+  get #isOpen(): boolean {
+    return this.#hasListed && !this.#closed.signal.aborted
   }
 
   /** The records of these CIDs have just been written. A copy that has failed is also tried again at once. */
@@ -158,9 +169,9 @@ export class PublicServer implements Worker, AsyncDisposable {
 
   #containing(cid: CID): CID[] | undefined {
     const table = this.#table
-    const others = this.#index.copiesWith(cid).filter((id) => id !== copyIdOf(cid) && table.isPublished(id))
-    const roots = Array.from(others.take(containingMax), (id) => rootOf(table.get(id)!))
-    if (roots.length > 0) return roots
+    const { index } = this.#served
+    // The index knows that another publication has the block, but not which.
+    if (index.parentsOf(cid) > (index.isRoot(cid) ? 1 : 0)) return undefined
 
     // The index has only the copies that are complete.
     const queued = table.queued(queuedCheckedMax)
@@ -195,7 +206,7 @@ export class PublicServer implements Worker, AsyncDisposable {
 
   #copyStateOf(cid: CID): CopyState {
     const row = this.#table.get(copyIdOf(cid))
-    if (!row?.isPublished) return { kind: 'unknown' }
+    if (!row?.isPublished) return { kind: this.#served.isChanging(cid) ? 'serving' : 'unknown' }
     if (row.obstacle) return { kind: 'failing', why: row.obstacle.why }
     if (this.#isDenied(cid)) return { kind: 'failing', why: `it is denied; see '${commands.denyLs()}'` }
     return { kind: row.isQueued ? 'fetching' : 'serving' }
@@ -209,13 +220,13 @@ export class PublicServer implements Worker, AsyncDisposable {
   }
 
   #isDenied(cid: CID): boolean {
-    return this.#deps.online.components.takedowns.publicGuard.refuses(cid)
+    return this.#served.refusalOf(cid, 'roots') === 'denied'
   }
 
   async #openHost(): Promise<PublicHost> {
     const { config, online } = this.#deps
     const { exchange, takedowns } = online.components
-    const isShown = (cid: CID): boolean => this.isShown(cid) && !this.#isDenied(cid)
+    const isShown = (cid: CID): boolean => this.#isOpen && this.#served.refusalOf(cid, 'roots') === undefined
 
     try {
       return await openPublicHost({ ...this.#deps, isShown, takedowns }, config(), exchange.throttles)
@@ -238,9 +249,14 @@ export class PublicServer implements Worker, AsyncDisposable {
     }
   }
 
-  /** Checks the copies that have a lost block, or all if it is not known which blocks are lost. */
+  /** Checks all copies, unless the lost block is known to be in none. */
   #recheck(lost: CID | undefined): void {
-    for (const id of lost ? this.#index.copiesWith(lost) : this.#table.ids()) this.#table.recheck(id)
+    if (lost && this.#served.index.parentsOf(lost) === 0) return
+
+    this.#cancelRecheck ??= this.#deps.clock.timer(lossesGatherMs, () => {
+      this.#cancelRecheck = undefined
+      for (const id of this.#table.ids()) this.#table.recheck(id)
+    })
   }
 
   async #close(): Promise<void> {

@@ -10,9 +10,9 @@ import type { Reading } from '../../ground/reading/reading.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
 import type { PublicNames } from '../ipns/public-names.ts'
-import { PinnedContent } from './pinned-content.ts'
+import { pinnedContent } from './pinned-content.ts'
 import type { PublicPinDeps } from './pinning.ts'
-import { PublishedReading } from './published-reading.ts'
+import { PublishedReading, type ShownContent } from './published-reading.ts'
 import type { Question, Report } from './reports.ts'
 import { hasPublicCopies } from './served-copy.ts'
 import { PublicServer } from './server.ts'
@@ -43,7 +43,7 @@ export class Serving {
   /** A server must have closed before the next one takes its port. */
   readonly #turns = new Turns()
   #server: PublicServer | undefined
-  #pinned: PinnedContent | undefined
+  #pinned: ShownContent | undefined
   #gatewayUrl: string | undefined
 
   constructor(deps: ServingDeps) {
@@ -91,7 +91,7 @@ export class Serving {
       const isMember = members.standing === 'member'
       const isWanted = config['public.listen'].length > 0 || config['public.gateway'] !== ''
       const isServing = isWanted && isMember && may(ledger, members.self, 'writeRecords')
-      const showsPins = isOpen(online) && config['public.gateway'] !== ''
+      const showsPins = online.components.servedContent.isOpen && config['public.gateway'] !== ''
       const addresses = [config['public.listen'], config['public.bootstrap'], config['public.announce']]
       // A text that changes exactly when the server must be replaced.
       const wantedSettings = JSON.stringify([isMember, isServing && addresses, showsPins])
@@ -123,7 +123,7 @@ export class Serving {
     await this.#closeServer()
 
     if (online !== lifecycle.online) return
-    if (showsPins) this.#pinned = new PinnedContent({ ...this.#deps, online })
+    if (showsPins) this.#pinned = pinnedContent(online)
     if (!isMember) return
     if (!isServing && !hasPublicCopies(store)) return
 
@@ -137,21 +137,15 @@ export class Serving {
   }
 
   async #closeServer(): Promise<void> {
-    // `await using` disposes of both when this function ends.
+    // `await using` disposes of it when this function ends.
     await using _server = this.#server
-    await using _pinned = this.#pinned
     this.#server = undefined
     this.#pinned = undefined
   }
 }
 
-/** Such a peer is either a cluster of one, or withholds the content of its former cluster. */
-function isOpen({ components }: Online): boolean {
-  return components.isAlone || components.publicPins !== undefined
-}
-
 function whyNeverServing(online: Online): string | undefined {
-  if (isOpen(online)) return undefined
+  if (online.components.servedContent.isOpen) return undefined
 
   const { members, ledger } = online.components
   if (members.standing !== 'member') return 'this machine is not a member of a cluster'

@@ -123,7 +123,7 @@ export class SharingGate {
         advise`'${path}' contains the private folder '${inner.options.name}', which would be stored unencrypted; choose a path inside or beside it, or use '${commands.send('PATH')}'`,
       )
 
-    const lease = store.lease('snapshot for other people')
+    const lease = store.lease('snapshot for other people', { isForLink: true })
     try {
       await using writer = store.writer(lease)
       const isAsSend = snapshot === 'as send'

@@ -23,7 +23,7 @@ interface FetchedContent {
   describe: Selected['describe']
 }
 
-type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'log' | 'peer'>
+type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'servedContent' | 'log'>
 
 export class LinkContent {
   readonly #deps: ContentDeps
@@ -109,7 +109,7 @@ export class LinkContent {
       const isAlreadyKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
       if (!isAlreadyKept) {
         await content.fetchDag(cid, { signal })
-        await this.#deps.peer.online?.components.linkBlocks?.withhold([cid], { signal })
+        await this.#deps.servedContent.withhold(cid, { signal })
       }
 
       const isPinned = resolved.isPinned === true

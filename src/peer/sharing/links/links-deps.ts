@@ -8,8 +8,8 @@ import type { Pins } from '../../../content/pins/pins.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Operations } from '../../ground/in-flight.ts'
-import type { LinkBlocks } from '../../node/link-blocks.ts'
 import type { Online } from '../../node/online.ts'
+import type { ServedContent } from '../../node/served/served-content.ts'
 import type { SharingGate } from '../gate/gate.ts'
 import type { Issued, TicketTerms } from '../tickets/owner/issue.ts'
 import type { LinkReachability } from './reachability.ts'
@@ -17,6 +17,7 @@ import type { ReceivingDeps } from './receiving.ts'
 
 export interface LinksDeps extends ReceivingDeps {
   store: Pick<Store, 'table' | 'pins'>
+  servedContent: Pick<ServedContent, 'withhold'>
   gate: Pick<SharingGate, 'admit' | 'read' | 'viewOf'>
   operations: Operations
   needOnline: () => Online
@@ -31,11 +32,11 @@ export interface LinksDeps extends ReceivingDeps {
   }
   /** Determines the base URL of links, and who can reach it. */
   opening: LinkReachability
-  /** While the peer is online, provides the open folders, the labels of pins, the passed time and `linkBlocks`. */
+  /** While the peer is online, provides the open folders, the labels of pins and the passed time. */
   peer: {
     readonly online:
       | {
-          components: { pins: Pick<Pins, 'status' | 'passed'>; linkBlocks?: LinkBlocks | undefined }
+          components: { pins: Pick<Pins, 'status' | 'passed'> }
           folders?: Pick<AllFolders, 'all'> | undefined
         }
       | undefined

@@ -79,7 +79,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       using argument = await gate.admit(given, terms)
       // A snapshot is in the store now, and stays there even if no link is made of it.
       const isSnapshot = argument.omissions !== undefined
-      if (isSnapshot) await this.#deps.peer.online?.components.linkBlocks?.withhold([parseCid(argument.ref)!])
+      if (isSnapshot) await this.#deps.servedContent.withhold(parseCid(argument.ref)!)
 
       const draftDeps = { clock, random, activeLinkCount: () => this.#active().length }
       const draft = await draftLink(draftDeps, argument.ref, { ...options, name: options.name ?? argument.name })

@@ -298,9 +298,7 @@ test('an open peer takes no block for a version from what it keeps from stranger
   const peer = await openPeer()
   const secret = bytesOf(MiB / 2, 1)
   const { cid } = await peer.add(secret, { pin: false })
-  await depsOf(peer)
-    .needOnline()
-    .components.linkBlocks.withhold([link({ cid })])
+  await depsOf(peer).needOnline().components.servedContent.withhold(link({ cid }))
 
   await point((await author.dag.put({ link: link(await author.add(secret)) })).cid)
   await peer.pinAdd(name, follow)

@@ -1,11 +1,12 @@
 // The public gateway of an open peer serves what its pins contain, and nothing else that its store has.
+
 import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { superseded } from '../../../../src/core/roots.ts'
-import { requestRootPrefix } from '../../../../src/peer/home/tables.ts'
+import { rowsBelow } from '../../../../src/core/rows.ts'
 import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
 import { addText, homesFor, open } from '../../../network/open/homes.ts'
 import { until } from '../../../twins/until.ts'
@@ -27,7 +28,7 @@ async function visit(peer, path, headers = {}) {
 }
 
 const statusesOf = (peer, paths) => Promise.all(paths.map(async (path) => (await visit(peer, `/ipfs/${path}`)).status))
-const rowCount = (peer) => [...storeOf(peer).table('pinned-blocks').range({})].length
+const rowCount = (peer) => [...storeOf(peer).table('served').range(rowsBelow('parents/'))].length
 
 test('a pin is served as soon as it is made, and no longer once it is removed', async (t) => {
   const peer = await (await homesFor(t)).start('a', serves)
@@ -48,13 +49,7 @@ test('a pin is served as soon as it is made, and no longer once it is removed', 
   assert.ok(isStored(peer, first))
   assert.deepEqual(await statusesOf(peer, paths), [404, 404, 200, 404])
 
-  // A request of the Pinning Service API has a root of its own.
-  const { pins } = storeOf(peer)
-  await pins.keep(`${requestRootPrefix}1`, CID.parse(first))
-  assert.deepEqual(await statusesOf(peer, paths), [200, 200, 200, 404])
-  await pins.release([`${requestRootPrefix}1`], { kind: 'withdrawn' })
-  assert.deepEqual(await statusesOf(peer, paths), [404, 404, 200, 404])
-
+  await until('the index is saved', () => rowCount(peer) > 0)
   await peer.pinRemove(second)
   await until('the index is empty', () => rowCount(peer) === 0)
 })
@@ -81,11 +76,10 @@ test('cached, unpinned and linked content is not served, and nothing is fetched'
   assert.deepEqual(await statusesOf(peer, [`${part}/wanted`, `${part}?format=raw`]), [404, 404])
 })
 
-test('without the setting there is no index, and a start catches up with the pins', async (t) => {
+test('a start with the setting shows the pins that were made without it', async (t) => {
   const { start } = await homesFor(t)
   let peer = await start('a', open)
   const early = await addFiles(peer, { a: 'early' })
-  assert.equal(rowCount(peer), 0)
   await peer.close()
 
   peer = await start('a', serves)

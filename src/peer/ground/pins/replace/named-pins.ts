@@ -316,12 +316,13 @@ export class NamedPins {
       if (!this.#deps.store.pins.get(cid)?.isForNames) return undefined
 
       // This read also completes a write that a crash has interrupted.
-      await names.current(name, options)
+      const current = await names.current(name, options)
+      const isReplaced = current.value !== null || current.conflicts.length > 0
       // The next write of that name releases the root.
       for await (const _name of names.pointingAt(cid, options)) return undefined
 
       const obstacle = await nameInTheWay(this.#deps, cid, options)
-      if (obstacle === undefined) await removeLocalRoot(this.#deps.pinning(), cid, { isForNames: true })
+      if (obstacle === undefined) await removeLocalRoot(this.#deps.pinning(), cid, { isForNames: true, isReplaced })
 
       return obstacle
     }

@@ -11,23 +11,43 @@ import { dhtKeys } from '../../../core/dht-key.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockStore, Table, TableOperation } from '../../../core/ports.ts'
 import { keyOfNode } from '../../../core/walk.ts'
-import type { DenyRules } from './rules.ts'
-import { readNode, Survey, type SurveyDeps } from './survey.ts'
+import type { DenyRules } from '../deny/rules.ts'
+import { readNode, Survey, type SurveyDeps } from '../deny/survey.ts'
 
-interface WithheldDeps extends SurveyDeps {
+interface DeniedDeps extends SurveyDeps {
   rules: SurveyDeps['rules'] & Pick<DenyRules, 'isEmpty' | 'namedCids' | 'missingLists'>
   reader: BlockStore
-  table: Table
+  store: Tables
   servedRoots(): Iterable<CID>
+}
+
+/** A series of new versions shares one survey of all served content. */
+const recheckDelayMs = 60_000
+
+type Tables = { table(name: string): Table }
+
+const tableIn = (store: Tables): Table => store.table('deny-blocks')
+const rowOf = (key: string): string => sha256Text(key, 'hex')
+
+/** The set as it was last stored, for a peer that is not running. */
+export function storedDenials(store: Tables): Pick<DeniedBlocks, 'has' | 'isEmpty'> {
+  const table = tableIn(store)
+
+  return {
+    has: (cid) => table.get(rowOf(keyOfBlock(cid))) !== undefined,
+    get isEmpty() {
+      return [...table.range({ limit: 1 })].length === 0
+    },
+  }
 }
 
 /** By `keyOfBlock`. */
 type Blocks = Map<string, CID>
 
-export class WithheldBlocks {
+export class DeniedBlocks {
   /** Called when `refresh` has work. */
   onStale = (): void => {}
-  readonly #deps: WithheldDeps
+  readonly #deps: DeniedDeps
   readonly #turns = new Turns()
   #blocks: Blocks = new Map()
   #dhtKeys = new Set<string>()
@@ -38,11 +58,18 @@ export class WithheldBlocks {
   /** The served content may have changed while no peer ran. */
   #isStale = true
   #isSearching = false
+  /** A double hash may name a path through a skipped node. That matters once the other root with that node has gone. */
+  #hasSkippedPaths = false
+  #recheckAtMs = Number.POSITIVE_INFINITY
 
-  constructor(deps: WithheldDeps) {
+  constructor(deps: DeniedDeps) {
     this.#deps = deps
-    const stored = Array.from(deps.table.range({}), ([, value]) => CID.decode(Uint8Array.from(value)))
+    const stored = Array.from(tableIn(deps.store).range({}), ([, value]) => CID.decode(Uint8Array.from(value)))
     this.#use(new Map(stored.map((cid) => [keyOfBlock(cid), cid])))
+  }
+
+  get isEmpty(): boolean {
+    return this.#blocks.size === 0
   }
 
   has(cid: CID): boolean {
@@ -55,7 +82,7 @@ export class WithheldBlocks {
 
   /** True if the rules are known to match nothing in the served content. */
   get isClear(): boolean {
-    return this.#blocks.size + this.#shared.size === 0 && !this.#isStale && !this.#isSearching
+    return this.#blocks.size + this.#shared.size === 0 && !this.#isStale && !this.#isSearching && !this.#hasSkippedPaths
   }
 
   invalidate(): void {
@@ -71,8 +98,11 @@ export class WithheldBlocks {
     this.invalidate()
   }
 
-  /** Call it for a new served root. It surveys only that root, unless the root has something that is denied or withheld. */
-  async admit(root: CID, { signal }: Abortable): Promise<void> {
+  /**
+   * Call it for a new served root. It surveys only the nodes that are not `isKnown` from other served roots, unless
+   * the root has something that is denied or withheld.
+   */
+  async admit(root: CID, { isKnown, signal }: Abortable & { isKnown(node: CID): boolean }): Promise<void> {
     if (this.#deps.rules.isEmpty) return
 
     const stops: CID[] = []
@@ -81,15 +111,19 @@ export class WithheldBlocks {
     const onServed = (cid: CID): void => {
       sharesWithheld ||= this.has(cid)
     }
+    const skips = (node: CID, hasPaths: boolean): boolean => {
+      this.#hasSkippedPaths ||= hasPaths && isKnown(node)
+      return isKnown(node)
+    }
     // A running search may have passed this root.
     if (this.#isSearching) this.invalidate()
-    await new Survey(this.#deps, { onDenied, onServed, signal }).visit(root)
+    await new Survey(this.#deps, { onDenied, onServed, skips, signal }).visit(root)
 
     // A block may have been denied before those below it arrived.
     const below: Blocks = new Map()
     await this.#addBelow(stops, { below, expanded: new Set(), signal })
-    const isKnown = (key: string): boolean => this.#blocks.has(key) || this.#shared.has(key)
-    if (!sharesWithheld && below.keys().every(isKnown)) return
+    const isListed = (key: string): boolean => this.#blocks.has(key) || this.#shared.has(key)
+    if (!sharesWithheld && below.keys().every(isListed)) return
 
     this.invalidate()
     await this.refresh({ signal })
@@ -98,13 +132,24 @@ export class WithheldBlocks {
   /** Call it when a root is no longer served. */
   release(): void {
     if (this.#shared.size > 0 || this.#isSearching) this.invalidate()
+    if (!this.#hasSkippedPaths || Number.isFinite(this.#recheckAtMs)) return
+
+    this.#recheckAtMs = this.#deps.clock.monotonicMs() + recheckDelayMs
+    this.onStale()
+  }
+
+  /** When `refresh` will have work without a further change. */
+  get dueInMs(): number {
+    return Math.max(0, this.#recheckAtMs - this.#deps.clock.monotonicMs())
   }
 
   /** Resolves when the set reflects all earlier changes, durably. */
   refresh(options: Abortable): Promise<void> {
     return this.#turns.run(async () => {
-      if (!this.#isStale) return
+      if (!this.#isStale && this.dueInMs > 0) return
       this.#isStale = false
+      this.#hasSkippedPaths = false
+      this.#recheckAtMs = Number.POSITIVE_INFINITY
       this.#isSearching = true
 
       try {
@@ -172,11 +217,12 @@ export class WithheldBlocks {
   }
 
   async #replace(found: Blocks): Promise<void> {
-    const { table, rules } = this.#deps
+    const { store, rules } = this.#deps
+    const table = tableIn(store)
     // A list that cannot be read may be the reason for any block.
     const blocks = rules.missingLists().length > 0 ? new Map([...this.#blocks, ...found]) : found
 
-    const rows = new Map(Array.from(blocks, ([key, cid]) => [sha256Text(key, 'hex'), cid.bytes]))
+    const rows = new Map(Array.from(blocks, ([key, cid]) => [rowOf(key), cid.bytes]))
     const changes: TableOperation[] = []
     for (const [row] of table.range({})) if (!rows.delete(row)) changes.push({ delete: row })
     for (const [put, value] of rows) changes.push({ put, value })

@@ -1,0 +1,216 @@
+// What an open peer serves after its pins have changed.
+import assert from 'node:assert/strict'
+import { cp, mkdir, writeFile } from 'node:fs/promises'
+import { buffer } from 'node:stream/consumers'
+import { test } from 'node:test'
+import { CID } from 'multiformats/cid'
+import { partsOf } from '../../../../src/interfaces/library/open.ts'
+import { Home } from '../../../../src/peer/home/home.ts'
+import { openPeer } from '../../../../src/peer/operations/open.ts'
+import { serve, treeOf } from '../../../interfaces/kubo/client.ts'
+import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
+import { addText, homesFor, open } from '../../../network/open/homes.ts'
+import { until } from '../../../twins/until.ts'
+import { legacyHashOf, listOf } from '../../public/deny/site.ts'
+import { componentsOf } from './ways.ts'
+
+const addFiles = async (peer, texts, options) =>
+  (
+    await peer.addAll(
+      texts.map((text) => ({ path: `deep/${text}`, content: text })),
+      options,
+    )
+  ).cid
+/** Those of the texts that strangers get. */
+const givenOf = (peer, ...texts) => texts.filter((text) => componentsOf(peer).servedContent.mayGive(rawBlock(text).cid))
+const isPinned = (peer, cid) => storeOf(peer).pins.get(CID.parse(cid)) !== undefined
+
+async function started(t, settings = open) {
+  const homes = await homesFor(t)
+  const peer = await homes.start('peer', settings)
+  const client = await serve({ peer: partsOf(peer).local })
+  t.after(() => client[Symbol.asyncDispose]())
+
+  return { ...homes, peer, client }
+}
+
+test('a removed pin is withheld, except what another pin, an unpinned write or the blockstore has', async (t) => {
+  const { peer, start } = await started(t)
+  const texts = ['own', 'pinned', 'single', 'before', 'after', 'block']
+  await addText(peer, 'before', { pin: false })
+  await addText(peer, 'single')
+  await addFiles(peer, ['pinned'])
+  await peer.blockstore.put(rawBlock('block').cid, rawBlock('block').bytes)
+
+  await peer.pinRemove(await addFiles(peer, texts))
+  assert.deepEqual(givenOf(peer, ...texts), ['pinned', 'single', 'before', 'block'])
+  await addText(peer, 'after', { pin: false })
+  assert.deepEqual(givenOf(peer, ...texts), texts.slice(1))
+
+  await peer.close()
+  assert.deepEqual(givenOf(await start('peer', open), ...texts), texts.slice(1))
+})
+
+test('a CAR that was imported for a pin is no unpinned write', async (t) => {
+  const { peer, start } = await started(t)
+  const other = await start('other', open)
+  const root = await addFiles(other, ['carried'])
+
+  await peer.importCar(await buffer(other.exportCar(root)))
+  await peer.pinRemove(root)
+  assert.deepEqual(givenOf(peer, 'carried'), [])
+})
+
+test('a version that was only replaced is still served, by every way of replacing', async (t) => {
+  const { peer, client } = await started(t)
+  const tree = treeOf(client)
+
+  await addFiles(peer, ['new'], { replaces: await addFiles(peer, ['by add']) })
+  await client.rpc(`pin/update?arg=${await addFiles(peer, ['by update'])}&arg=${await addFiles(peer, ['new'])}`)
+  for (const text of ['by name', 'new'])
+    await peer.dir.edit(await addFiles(peer, []), [{ put: 'a', content: text }], { name: 'site' })
+  for (const text of ['in the tree', 'new']) await tree.write('/file', text, 'truncate=true&raw-leaves=true')
+
+  const texts = ['by add', 'by update', 'by name', 'in the tree']
+  assert.deepEqual(givenOf(peer, ...texts), texts)
+  for (const text of texts) assert.ok(componentsOf(peer).servedContent.refusalOf(rawBlock(text).cid, 'roots'), text)
+})
+
+test('a request that names a withheld CID makes it public, and so does adding the file', async (t) => {
+  const { peer, client, path } = await started(t)
+  const ways = {
+    'pin add': (cid) => peer.pinAdd(cid),
+    'pin add of a part': (cid) => peer.pinAdd(`${cid}/deep`),
+    'get --pin': (cid) => peer.get(cid, { pin: true, output: path(`got-${cid}`) }),
+    'name set': (cid) => peer.names.set('site', cid, { pin: true }),
+    'dir mkdir': (cid) => peer.dir.edit(cid, [{ makeDirectory: 'more' }]),
+    'pin/add': (cid) => client.rpc(`pin/add?arg=${cid}`),
+    request: async (cid) => await client.reaches((await client.pins('POST', '', { cid })).requestid, 'pinned'),
+    add: (_cid, text) => addFiles(peer, [text, 'another']),
+  }
+
+  for (const [name, pin] of Object.entries(ways)) {
+    const [removed, linked] = ['removed', 'linked'].map((how) => `${how} ${name.replace('/', ' ')}`)
+    const root = await addFiles(peer, [removed])
+    await peer.pinRemove(root)
+
+    await mkdir(path(`${linked}/deep`), { recursive: true })
+    await writeFile(path(`${linked}/deep/${linked}`), linked)
+    await peer.links.create(path(linked))
+    const { cid: shown } = await peer.add(path(linked), { onlyHash: true })
+    assert.deepEqual(givenOf(peer, removed, linked), [])
+
+    await pin(root, removed)
+    await pin(shown, linked)
+    assert.deepEqual(givenOf(peer, removed, linked), [removed, linked])
+  }
+})
+
+test('a pin that is removed without a running peer, or just before a crash, is withheld from the start', async (t) => {
+  const { peer, path, start } = await started(t)
+  const [offline, crashed] = [await addFiles(peer, ['offline', 'shared']), await addFiles(peer, ['crashed'])]
+  await peer.close()
+
+  {
+    await using stopped = await openPeer({ home: new Home(path('peer')), online: false, doing: 'pin' })
+    await stopped.pinRemove(offline)
+    await writeFile(path('shared'), 'shared')
+    await stopped.add(path('shared'))
+  }
+
+  const again = await start('peer', open)
+  assert.deepEqual(givenOf(again, 'offline', 'shared', 'crashed'), ['shared', 'crashed'])
+
+  t.mock.method(componentsOf(again).servedContent, 'save', async () => {})
+  await again.pinRemove(crashed)
+  await again.close()
+  await cp(path('peer'), path('copy'), { recursive: true })
+  assert.deepEqual(givenOf(await start('copy', open), 'offline', 'shared', 'crashed'), ['shared'])
+})
+
+test('marks go with their blocks, so the same content is served when it is cached again', async (t) => {
+  const { peer, start } = await started(t)
+  const other = await start('other', { ...open, bootstrap: peer.identity().addresses })
+  const cid = await addText(other, 'text')
+  await peer.pinRemove(await addText(peer, 'text'))
+
+  await peer.gc()
+  await until('the mark has gone', () => givenOf(peer, 'text').length > 0)
+  assert.equal(`${await buffer(peer.cat(cid))}`, 'text')
+})
+
+test('a request and another pin of its CID never end each other', async (t) => {
+  const { peer, client } = await started(t)
+  const request = async (cid) => {
+    const { requestid } = await client.pins('POST', '', { cid })
+    await client.reaches(requestid, 'pinned')
+    return requestid
+  }
+  const end = async (cid, id) => {
+    await client.pins('DELETE', `/${id}`)
+    await until('the request has ended', () => !storeOf(peer).pins.requests.of(CID.parse(cid)).includes(id))
+  }
+
+  const kept = await addFiles(peer, ['kept'])
+  await end(kept, await request(kept))
+  assert.ok(isPinned(peer, kept))
+
+  const cid = await addFiles(peer, ['requested'], { expiresMs: Date.now() + 3_600_000 })
+  const [first, second] = [await request(cid), await request(cid)]
+  assert.match((await peer.pinRemove(cid)).note, /kept by a request/)
+  await assert.rejects(peer.pinRemove(cid), { code: 'NOT_PINNED', message: /kept by a request/ })
+  assert.equal((await peer.status(cid)).expires, undefined)
+
+  await peer.names.set('site', cid, { pin: true })
+  await end(cid, first)
+  await peer.names.set('site', kept, { pin: true })
+  await peer.gc()
+  assert.equal((await client.pins('GET', `/${second}`)).status, 'pinned')
+  assert.deepEqual(givenOf(peer, 'requested'), ['requested'])
+
+  await end(cid, second)
+  await until('it is withheld', () => givenOf(peer, 'requested').length === 0)
+  assert.ok(!isPinned(peer, cid))
+})
+
+test("a request becomes its cluster's when the peer becomes a member, and ends with it", async (t) => {
+  const { peer, client, start } = await started(t)
+  const [only, also] = [await addFiles(peer, ['only'], { pin: false }), await addFiles(peer, ['also'])]
+  const ids = await Array.fromAsync([only, also], async (cid) => (await client.pins('POST', '', { cid })).requestid)
+  for (const id of ids) await client.reaches(id, 'pinned')
+  await peer.close()
+
+  const member = await start('peer', { network: 'private' })
+  await using again = await serve({ peer: partsOf(member).local })
+  const requestsOf = async (cid) => (await componentsOf(member).pins.requestsOf(CID.parse(cid), {})).ids.length
+  await until('the cluster has both', async () => (await requestsOf(only)) === 1 && (await requestsOf(also)) === 2)
+
+  for (const id of ids) await again.pins('DELETE', `/${id}`)
+  await until('only the own pin is left', async () => (await requestsOf(only)) === 0 && (await requestsOf(also)) === 1)
+  assert.ok(isPinned(member, also))
+})
+
+test('with a denylist a new version reads only its changed nodes, and a rule for one of its paths still applies', async (t) => {
+  const { peer } = await started(t)
+  const texts = Array.from({ length: 20 }, (_, at) => `${at}/file`)
+  const first = await addFiles(peer, texts)
+  await peer.deny.import(listOf(legacyHashOf('nothing')))
+  const edit = async (cid, name, options) => (await peer.dir.edit(cid, [{ put: name, content: name }], options)).cid
+
+  const second = await edit(first, 'a', { replaces: first })
+  const reads = t.mock.method(storeOf(peer).readable, 'get')
+  const { admit } = componentsOf(peer).takedowns.withheld
+  let readCount = Number.NaN
+  t.mock.method(componentsOf(peer).takedowns.withheld, 'admit', async function (...given) {
+    reads.mock.resetCalls()
+    await admit.apply(this, given)
+    readCount = reads.mock.callCount()
+  })
+  const third = await edit(second, 'b')
+  assert.ok(readCount <= 3, `${readCount} reads`)
+
+  await peer.deny.add(`/ipfs/${third}/deep/7*`)
+  assert.deepEqual(givenOf(peer, '7/file'), ['7/file'])
+  await peer.pinRemove(second)
+  await until('the file is withheld', () => givenOf(peer, '7/file').length === 0)
+})

@@ -1,0 +1,144 @@
+// No way of pinning or storing somebody else's content lets a withheld block out by any way, also after a restart.
+import assert from 'node:assert/strict'
+import { globSync, readFileSync } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { keyOfBlock } from '../../../../src/core/block.ts'
+import { partsOf } from '../../../../src/interfaces/library/open.ts'
+import { serve } from '../../../interfaces/kubo/client.ts'
+import { rawBlock } from '../../../interfaces/library/peers.ts'
+import { homesFor, open } from '../../../network/open/homes.ts'
+import { until } from '../../../twins/until.ts'
+import * as table from './ways.ts'
+
+const { componentsOf, directoryWith, exitsOf, waysIn, waysOut } = table
+const listeners = { gateway: '127.0.0.1:0', 'public.gateway': '127.0.0.1:0' }
+
+function filesWith(pattern, directory) {
+  const top = join(import.meta.dirname, '../../../../src', directory)
+  const files = globSync('**/*.ts', { cwd: top }).filter((file) => !/^(lab|network|core)\//.test(file))
+  return files.filter((file) => pattern.test(readFileSync(join(top, file), 'utf8'))).sort()
+}
+
+test('the tables have every file that makes a pin or opens a way out', () => {
+  const pinning = [...Object.values(waysIn).flatMap(({ source }) => source ?? []), ...Object.keys(table.otherSources)]
+  assert.deepEqual(
+    filesWith(/\b(pinContent|pinIfStored|pinLocally|publishSupplied|namedPins\.(set|pin))\(/, 'peer'),
+    pinning.sort(),
+  )
+
+  const exits = [...Object.values(waysOut).flatMap(({ sources }) => sources ?? []), ...Object.keys(table.otherExits)]
+  assert.deepEqual(
+    filesWith(/\b(openExchange|openGateway|openAnnouncer|serveBlocks|addProviders|providerSearch)\(/, ''),
+    exits.sort(),
+  )
+})
+
+/** An owner with one withheld block for each way, and a stranger who serves a directory that links to it. */
+async function withBaits(t, withhold, { isOpen }) {
+  const { start, path } = await homesFor(t)
+  const stranger = await start('stranger', open)
+  const { addresses } = stranger.identity()
+  const settings = isOpen
+    ? { ...open, ...listeners, bootstrap: addresses }
+    : { ...listeners, 'public.listen': ['/ip4/127.0.0.1/tcp/0'], 'public.bootstrap': addresses }
+
+  const place = { isOpen, stranger, directory: path('linked') }
+  const startOwner = async () => {
+    await place.client?.[Symbol.asyncDispose]()
+    await place.owner?.close()
+    place.owner = await start('owner', settings)
+    place.client = await serve({ peer: partsOf(place.owner).local })
+    place.address = isOpen ? place.owner.identity().addresses[0] : await publicAddressOf(place.owner)
+  }
+  t.after(() => place.client?.[Symbol.asyncDispose]())
+  await startOwner()
+
+  const ways = Object.entries(waysIn).map(([name, way], at) => {
+    const secret = rawBlock(`the secret for ${name}`)
+    return { ...way, name, id: `way${at}`, secret, bait: directoryWith(secret), output: path(`got${at}`) }
+  })
+  await mkdir(place.directory)
+  await withhold(
+    place,
+    ways.map(({ secret }) => secret),
+  )
+  for (const { bait } of ways) await stranger.blockstore.put(bait.cid, bait.bytes)
+
+  const exitsByWay = async (some = ways) => {
+    const exits = await exitsOf(
+      place,
+      some.map(({ secret }) => secret.cid),
+    )
+    return Object.fromEntries(some.flatMap(({ name }, at) => (exits[at].length > 0 ? [[name, exits[at]]] : [])))
+  }
+  return { place, ways, startOwner, exitsByWay, path }
+}
+
+async function publicAddressOf(member) {
+  await member.publish((await member.add(Buffer.from('public'))).cid)
+  const addressOf = async () => (await Array.fromAsync(member.publishList())).flatMap(({ addresses }) => addresses)[0]
+  await until('the member serves', async () => (await addressOf()) !== undefined)
+  return await addressOf()
+}
+
+for (const [kind, withhold] of Object.entries(table.kindsOnOpenPeer))
+  test(`an open peer withholds ${kind} until somebody really sends it`, async (t) => {
+    const { place, ways, startOwner, exitsByWay, path } = await withBaits(t, withhold, { isOpen: true })
+    const { stranger } = place
+
+    // An attempt has done all that it can once it asks the stranger for the secret.
+    const asked = new Set()
+    const served = componentsOf(stranger).servedContent
+    const { refusalOf } = served
+    t.mock.method(served, 'refusalOf', (cid, reach) => {
+      asked.add(keyOfBlock(cid))
+      return refusalOf.call(served, cid, reach)
+    })
+
+    const stop = new AbortController()
+    const isLink = !/pin|name|denied/.test(kind)
+    const mayEnd = (way) => way.isStored || (isLink && way.refusesLinks)
+    const ended = new Set()
+    for (const way of ways) {
+      const running = way.run({ ...place, ...way, signal: stop.signal })
+      if (way.isStored || way.isLasting) await running
+      void running.catch(() => {}).then(() => ended.add(way))
+    }
+    for (const way of ways)
+      await until(`${way.name} asks`, () => (mayEnd(way) ? ended.has(way) : asked.has(keyOfBlock(way.secret.cid))))
+
+    assert.deepEqual(await exitsByWay(), {})
+    stop.abort()
+    await startOwner()
+    assert.deepEqual(await exitsByWay(), {})
+
+    const pinning = ways.filter((way) => !mayEnd(way))
+    for (const { secret } of pinning) await stranger.add(secret.bytes)
+    for (const way of pinning) await way.run({ ...place, ...way, id: `${way.id}b`, output: path(`${way.id}b`) })
+    for (const { name, secret } of pinning)
+      await until(`${name} has pinned`, () => componentsOf(place.owner).servedContent.mayGive(secret.cid))
+
+    const everyExit = Object.fromEntries(pinning.map(({ name }) => [name, Object.keys(waysOut)]))
+    assert.deepEqual(await exitsByWay(), everyExit)
+  })
+
+for (const [kind, withhold] of Object.entries(table.kindsOnMember))
+  test(`a member withholds ${kind}, whatever it pins`, async (t) => {
+    const { place, ways, startOwner, exitsByWay } = await withBaits(t, withhold, { isOpen: false })
+
+    // A member asks strangers only with `public`. Here it has the baits already, as if another member had stored them.
+    const local = ways.filter(({ name }) => !/a name|follow/.test(name))
+    for (const { bait } of ways) await place.owner.blockstore.put(bait.cid, bait.bytes)
+    for (const way of local) await way.run({ ...place, ...way })
+
+    assert.deepEqual(await exitsByWay(), {})
+    await startOwner()
+    assert.deepEqual(await exitsByWay(), {})
+
+    const [{ name, secret }] = ways
+    await place.owner.publish(`${secret.cid}`)
+    const exits = Object.keys(waysOut).filter((exit) => !waysOut[exit].isOnlyOpen)
+    assert.deepEqual(await exitsByWay(), { [name]: exits })
+  })
