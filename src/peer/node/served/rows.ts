@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { Turns } from '../../../base/turns.ts'
 import { sha256 } from '../../../core/block.ts'
 import type { Table, TableOperation } from '../../../core/ports.ts'
-import { rowsBelow, slicesOf } from '../../../core/rows.ts'
+import { slicesOf } from '../../../core/rows.ts'
 
 /** Enough for a multihash of SHA-512. That of an inline block can be too long for a key. */
 const plainKeyBytesMax = 80
@@ -43,7 +43,10 @@ export class BufferedRows {
   /** In no particular order. Rows may change during the iteration. */
   *below(prefix: string): Generator<[row: string, value: Uint8Array]> {
     const changed = new Set(this.#changes.keys().filter((row) => row.startsWith(prefix)))
-    const stored = slicesOf(this.#table, rowsBelow(prefix)).flatMap((slice) => slice.map(([row]) => row))
+    // A tilde sorts after every character of a row.
+    const stored = slicesOf(this.#table, { from: prefix, to: `${prefix}~` }).flatMap((slice) =>
+      slice.map(([row]) => row),
+    )
 
     for (const rows of [changed, stored.filter((row) => !changed.has(row))]) {
       for (const row of rows) {

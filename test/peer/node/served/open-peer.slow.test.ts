@@ -77,7 +77,7 @@ test('a version that was only replaced is still served, by every way of replacin
 })
 
 test('a request that names a withheld CID makes it public, and so does adding the file', async (t) => {
-  const { peer, client, path } = await started(t)
+  const { peer, client, path } = await started(t, { ...open, gateway: '127.0.0.1:0' })
   const ways = {
     'pin add': (cid) => peer.pinAdd(cid),
     'pin add of a part': (cid) => peer.pinAdd(`${cid}/deep`),

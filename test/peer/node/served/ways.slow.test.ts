@@ -46,8 +46,8 @@ async function withBaits(t, withhold, { isOpen }) {
 
   const place = { isOpen, stranger, directory: path('linked') }
   const startOwner = async () => {
-    await place.client?.[Symbol.asyncDispose]()
     await place.owner?.close()
+    await place.client?.[Symbol.asyncDispose]()
     place.owner = await start('owner', settings)
     place.client = await serve({ peer: partsOf(place.owner).local })
     place.address = isOpen ? place.owner.identity().addresses[0] : await publicAddressOf(place.owner)

@@ -194,16 +194,20 @@ export const waysOut = {
     isOnlyOpen: true,
     async gives({ owner }, cid) {
       const stop = new AbortController()
-      const found = componentsOf(owner).findHere(cid, { signal: stop.signal })
-      const providers = await Array.fromAsync(found, ({ peer }) => peer)
-      return providers.includes(owner.identity().peerId)
+      // A peer names itself before it asks others.
+      const first = componentsOf(owner).findHere(cid, { signal: stop.signal }).next()
+      stop.abort()
+      return await first.then(
+        ({ value }) => value?.via === 'own',
+        () => false,
+      )
     },
   },
   provide: {
     gives: ({ owner }, cid) =>
       owner.provide(`${cid}`).then(
         () => true,
-        (error) => !/not public|taken down|not published|not_published/i.test(error.message),
+        (error) => !['NOT_PROVIDED', 'NOT_PUBLISHED', 'CONTENT_DENIED'].includes(error.code),
       ),
   },
   "Kubo's routing/provide": {

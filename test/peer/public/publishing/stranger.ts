@@ -36,7 +36,7 @@ export async function strangerAt(address) {
     const reader = new ByteReader(() => channel.read())
     while (!(await reader.atEnd()))
       for (const { block, presence } of readMessage(await reader.frame(8 << 20)))
-        awaited.get(keyOfBlock((block ?? presence).cid))?.(block !== undefined || presence.have)
+        if (block ?? presence) awaited.get(keyOfBlock((block ?? presence).cid))?.(block !== undefined || presence.have)
   })
 
   const peer = await network.connect(address)
