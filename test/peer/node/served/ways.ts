@@ -129,7 +129,8 @@ async function linkTo({ owner, directory }, secrets, options) {
 const commonKinds = {
   'a link': (place, secrets) => linkTo(place, secrets, { password: 'sesame-1234' }),
   'a link that has ended': async (place, secrets) => await place.owner.links.remove((await linkTo(place, secrets)).url),
-  'a ticket': (place, secrets) => linkTo(place, secrets, { ticket: true }),
+  'a ticket': async ({ owner }, secrets) =>
+    await owner.links.create(await add(owner, secrets, { pin: false }), { ticket: true }),
 }
 
 /** Each stores the blocks `secrets` on the `owner`, so that strangers must not get them. */
