@@ -90,7 +90,7 @@ test('a request that names a withheld CID makes it public, and so does adding th
   }
 
   for (const [name, pin] of Object.entries(ways)) {
-    const [removed, linked] = ['removed', 'linked'].map((how) => `${how} ${name.replace('/', ' ')}`)
+    const [removed, linked] = ['removed', 'linked'].map((how) => `${how} ${name.replace('/', '-')}`)
     const root = await addFiles(peer, [removed])
     await peer.pinRemove(root)
 
