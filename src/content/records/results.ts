@@ -8,7 +8,7 @@ import { type SiblingSet, shownOrder, versionOf, type Write } from './version.ts
 export function foundOf(key: string, set: SiblingSet): Found {
   const siblings = shownSiblings(set)
   const first = siblings[0]
-  return { key, siblings, winner: first?.value === undefined ? undefined : first, context: contextOf(set) }
+  return { key, siblings, winner: first?.value === undefined ? undefined : first, context: contextOf(set), set }
 }
 
 export function shownSiblings(set: SiblingSet): ShownSibling[] {

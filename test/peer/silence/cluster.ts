@@ -15,7 +15,7 @@ const noSecret = { proof: () => undefined, proves: () => false }
 const joiningSingly = 12
 
 /** Each machine has `peer`, and a `disk` at /files. */
-export async function simulatedCluster(size, settings = () => ({})) {
+export async function simulatedCluster(size, settings = () => ({}), { seed = 1 } = {}) {
   const machines = []
   const start = async (ports) => {
     const at = machines.findIndex(({ sim }) => sim.name === ports.name)
@@ -26,7 +26,7 @@ export async function simulatedCluster(size, settings = () => ({})) {
     const started = await startLocalPeer(ownPorts, { settings: settings(at), assemble, disks: [machine.disk] })
     return Object.assign(machine, started).peer
   }
-  const cluster = new Cluster({ start, log: () => silentLog }, { seed: 1, zones: 1 })
+  const cluster = new Cluster({ start, log: () => silentLog }, { seed, zones: 1 })
 
   for (let at = 0; at < size; at++) {
     machines.push({ sim: cluster.add({ capacity: 100e9 }) })

@@ -30,15 +30,20 @@ export interface KeyRecords {
   readonly records: Records
 }
 
-export function keyIn({ isAlone, ledger }: KeyRecords, found: Found): StoredKey | undefined {
-  return storedKeyOf(found, isAlone ? equalRights : ledger)
+/** Undefined also for an outdated answer about a key whose removal this member has seen. */
+export function keyIn({ isAlone, ledger, records }: KeyRecords, found: Found): StoredKey | undefined {
+  return storedKeyOf(records.known.learnRemoval(found), isAlone ? equalRights : ledger)
 }
 
 export async function listKeys(
   components: KeyRecords,
   { signal, prefix = ipnsKeyPrefix }: Abortable & { prefix?: string },
 ): Promise<Concluded<ListedKey[]>> {
-  const pages = pagesBelow(components.records, prefix, { signal, withCopies: true })
+  // `listVersions` includes removed records, which `keyIn` must see.
+  const withRemoved: Pick<Records, 'list'> = {
+    list: (below, page = {}) => components.records.listVersions(below, page),
+  }
+  const pages = pagesBelow(withRemoved, prefix, { signal, withCopies: true })
 
   const keysByPage = await Array.fromAsync(pages, (page) =>
     mapRead(page, ({ entries, copies }) =>

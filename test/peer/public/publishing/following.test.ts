@@ -5,55 +5,33 @@ import { silentLog } from '../../../../src/base/log.ts'
 import { Scope } from '../../../../src/base/scope.ts'
 import { publicationKey, publicationPrefix } from '../../../../src/content/pins/pin.ts'
 import { Block, codecs } from '../../../../src/core/block.ts'
-import { Inconclusive } from '../../../../src/core/inconclusive.ts'
 import { RecordFollower } from '../../../../src/peer/node/record-follower.ts'
 import { CopyTable, copyIdOf } from '../../../../src/peer/public/publishing/copy-table.ts'
 import { CopyWorker } from '../../../../src/peer/public/publishing/copy-worker.ts'
 import { mirrorOf } from '../../../../src/peer/public/publishing/mirror.ts'
 import { publicationValues } from '../../../../src/peer/public/publishing/record.ts'
+import { FollowedRecords, written } from '../../../twins/followed-records.ts'
 import { MemoryTable } from '../../../twins/table.ts'
 
 const { signal } = new AbortController()
 const cidsOf = (count) => Array.from({ length: count }, (_, at) => Block.of(codecs.raw, Buffer.from(`${at}`)).cid)
 
-/** A follower of the records of `world.cids`, which are listed in pages of ten. */
+/** A follower of the records of `cids`. */
 function following(cids) {
-  const world = { cids, nowMs: 0, pages: 0, isConclusive: true, table: new CopyTable(new MemoryTable()) }
-  const recordOf = (cid) => {
-    const siblings = [{ value: publicationValues.encode({ cid, ref: '' }), author: 'admin', atMs: 0 }]
-    return { key: publicationKey(cid), context: 'one version', siblings }
-  }
+  const world = new FollowedRecords()
+  const table = new CopyTable(new MemoryTable())
+  const recordOf = (cid) => written(publicationKey(cid), publicationValues.encode({ cid, ref: '' }))
+  world.answer = cids.map(recordOf)
 
-  const records = {
-    watch: () => () => {},
-    onGap(listener) {
-      world.reportGap = listener
-      return () => {}
-    },
-    async listVersions(_prefix, { after }) {
-      world.pages++
-      const rest = world.cids.map(recordOf).filter(({ key }) => key > after)
-      const entries = rest.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, 10)
-      const next = rest.length > 10 ? entries.at(-1).key : undefined
-      const page = { entries, next, isUnwitnessed: world.isUnwitnessed }
-      return world.isConclusive ? page : new Inconclusive(page, new Error('too few answered'))
-    },
-  }
   const ledger = { wasAdmin: () => true, onChange: () => () => {} }
-  const deps = {
-    records,
-    ledger,
-    mirror: mirrorOf(world.table, ledger),
-    clock: { monotonicMs: () => world.nowMs },
-    log: silentLog,
-  }
+  const deps = { records: world, ledger, mirror: mirrorOf(table, ledger), clock: world.clock, log: silentLog }
   const follower = new RecordFollower(deps, { what: 'publications', prefix: publicationPrefix }, new Scope())
 
   world.stepAfter = (pauseMs) => {
     world.nowMs += pauseMs
     return follower.step(signal)
   }
-  world.published = () => cids.filter((cid) => world.table.isPublished(copyIdOf(cid)))
+  world.published = () => cids.filter((cid) => table.isPublished(copyIdOf(cid)))
   return world
 }
 
@@ -75,15 +53,16 @@ test('a copy without a record ends, on whichever page it would be, unless too fe
   const world = following(cids)
   await world.stepAfter(0)
 
-  world.cids = cids.filter((_, at) => at % 3 > 0)
-  world.isConclusive = false
+  const remains = (_, at) => at % 3 > 0
+  world.answer = world.answer.filter(remains)
+  world.attendance = 'few'
   world.reportGap('likely')
   await world.stepAfter(1_000)
   assert.deepEqual(world.published(), cids)
 
-  world.isConclusive = true
+  world.attendance = 'most'
   await world.stepAfter(60_000)
-  assert.deepEqual(world.published(), world.cids)
+  assert.deepEqual(world.published(), cids.filter(remains))
 })
 
 test('a copy stays if only the own replica lacks its record, until another member says so too', async () => {
@@ -91,13 +70,13 @@ test('a copy stays if only the own replica lacks its record, until another membe
   const world = following(cids)
   await world.stepAfter(0)
 
-  world.cids = []
-  world.isUnwitnessed = true
+  world.answer = []
+  world.attendance = 'self'
   world.reportGap('likely')
   assert.equal((await world.stepAfter(1_000)).delayMs, Number.POSITIVE_INFINITY)
   assert.deepEqual(world.published(), cids)
 
-  world.isUnwitnessed = false
+  world.attendance = 'most'
   world.reportGap('likely')
   await world.stepAfter(1_000)
   assert.deepEqual(world.published(), [])
