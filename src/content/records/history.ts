@@ -1,5 +1,5 @@
 // The most recently replaced writes of a key, limited in number and size, which `history` shows to users. Each owner
-// keeps its own list. The list is informational only: no decision depends on it, and it is never repaired.
+// keeps its own list. The list is never repaired, so what it lacks proves nothing.
 
 import { bytes, list, message } from '../../core/shapes.ts'
 import { decodeWrite } from './encoding.ts'

@@ -163,6 +163,7 @@ export async function historyOf(
 
   const ask = async (peer: PeerId): Promise<void> => {
     try {
+      if (deps.membership.member(peer)?.liveness === 'dead') throw new Error('the peer is offline')
       const answer = expect(await deps.peers.ask(peer, { type: 'past', key }, { signal }), 'past')
       for (const bytes of answer.writes) {
         const write = decodeWrite(bytes)

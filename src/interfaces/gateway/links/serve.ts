@@ -29,7 +29,7 @@ import { page, plain } from './replies.ts'
 import { answerUpload } from './upload.ts'
 
 export interface LinkPagesDeps {
-  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive' | 'isClosed' | 'passwords'>
+  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'placeOf' | 'receive' | 'isClosed' | 'passwords'>
   reading: Pick<Reading, 'run' | 'takedowns'>
   thumbnails: Pick<Thumbnails, 'of'>
   readAhead?: ReadAheadBudget
@@ -134,7 +134,8 @@ export class LinkPages {
     const guard = (await reading.takedowns({ signal }))?.guard
     const paths = guard?.requireRef({ root, path: wanted.names }) ?? []
 
-    await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
+    const resolved = links.placeOf(wanted.link, root)
+    await reading.run(`/ipfs/${root}`, 'link download', { signal, resolved }, async (content, { space }, signal) => {
       // `space` is the private folder that the content is in, if any.
       if (space?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
 

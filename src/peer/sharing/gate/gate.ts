@@ -56,6 +56,11 @@ interface AdmitOptions extends ArgumentOptions, LongOptions {
   snapshot: 'as add' | 'as send' | 'never'
 }
 
+interface GateReadOptions extends LongOptions, Pick<ReadOptions, 'restrict'> {
+  /** Whether a root may be read from a private folder that the REF does not name. Default: it may. */
+  opensPrivate?: (resolved: Resolved) => boolean
+}
+
 /** The content of a REF that may leave. */
 export interface Selected extends Pick<Found, 'cid' | 'type'> {
   /** Reads all its names, so call it once the content is here. */
@@ -76,6 +81,8 @@ export interface Passage {
   content: Content
   resolved: Resolved
   isInFolder: boolean
+  /** Writes to the store that `content` reads. */
+  writer: BlockWriter
   signal: AbortSignal
   /** Throws PATH_NOT_FOUND, also for a path that its folder ignores. */
   select(options?: SelectOptions): Promise<Selected>
@@ -140,14 +147,22 @@ export class SharingGate {
   /** Resolves a REF. What `work` selects is protected from garbage collection until it returns. */
   read<T>(
     { ref, folder, omissions }: Pick<Admitted, 'ref' | 'folder' | 'omissions'>,
-    { restrict: outer = (resolvers) => resolvers, ...options }: LongOptions & Pick<ReadOptions, 'restrict'>,
+    { restrict: outer = (resolvers) => resolvers, opensPrivate = () => true, ...options }: GateReadOptions,
     work: (passage: Passage) => Promise<T>,
   ): Promise<T> {
     const noting = notingFolder()
     const restrict: ReadOptions['restrict'] = (resolvers) => onlyFolder(folder)(outer(noting.restrict(resolvers)))
+    const { reading } = this.#deps
 
-    return this.#deps.reading.run(ref, 'link', { ...options, restrict }, async (content, resolved, signal) => {
+    const pass = async (content: Content, resolved: Resolved, signal: AbortSignal): Promise<T> => {
       const foundFolder = noting.folderWith(resolved.root)
+      if (foundFolder === undefined && resolved.space && !opensPrivate(resolved))
+        return await reading.run(ref, 'link', { ...options, signal, resolved: { ...resolved, space: undefined } }, pass)
+
+      const store = resolved.space?.store.readable ?? this.#deps.store
+      using lease = store.lease('directories without their ignored files')
+      await using writer = store.writer(lease)
+
       if (foundFolder === undefined) {
         const select: Passage['select'] = async ({ reader = content } = {}) => {
           const { cid, type } = await resolvePath(reader, resolved, { signal })
@@ -155,16 +170,14 @@ export class SharingGate {
             contentsOf(content, cid, omissions ?? noOmissions(), { ...how, signal })
           return { cid, type, describe }
         }
-        return await work({ content, resolved, isInFolder: false, signal, select })
+        return await work({ content, resolved, isInFolder: false, writer, signal, select })
       }
 
-      const store = resolved.space?.store.readable ?? this.#deps.store
-      using lease = store.lease('directories without their ignored files')
-      await using writer = store.writer(lease)
       const select: Passage['select'] = (how = {}) =>
         this.#selectInFolder(foundFolder, { content, resolved, writer, signal }, how)
-      return await work({ content, resolved, isInFolder: true, signal, select })
-    })
+      return await work({ content, resolved, isInFolder: true, writer, signal, select })
+    }
+    return reading.run(ref, 'link', { ...options, restrict }, pass)
   }
 
   async #selectInFolder(

@@ -89,8 +89,9 @@ export class LinkContent {
     // An existing link may resolve only to the folder or name that it was made for. A new one takes what is found.
     const stored = isNew ? undefined : this.#links.table.get(secret)
     const lookup = this.#targets.lookupFor(stored)
+    const { restrict, opensPrivate } = lookup
 
-    return gate.read(argument, { ...options, restrict: lookup.restrict }, async (passage) => {
+    return gate.read(argument, { ...options, restrict, opensPrivate }, async (passage) => {
       const { content, resolved, signal } = passage
 
       // `doubt` is set if members that did not answer may have that folder or name.

@@ -47,21 +47,24 @@ export async function draftLink(
       advise`there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
     )
 
+  const follows = !upload && !asItIsNow && !parseCidRef(ref)
   return {
     secret: newSecret(random),
     ref,
     name: name ?? defaultNameOf(ref),
     isFolder: true,
     shown: undefined,
-    follows: !upload && !asItIsNow && !parseCidRef(ref),
+    follows,
     madeMs,
     expiresMs,
     hidden: options.hidden || undefined,
+    ticketHidden: follows && options.ticket && !options.hidden ? 'next' : undefined,
     isMovedToHidden: undefined,
     inbox: undefined,
     source: undefined,
     item: undefined,
     wasGone: undefined,
+    hasNameEnded: undefined,
     web: undefined,
     ticket: undefined,
     password: password === undefined ? undefined : await hashed(password, random),

@@ -5,7 +5,10 @@
 import { createHash, scrypt, timingSafeEqual } from 'node:crypto'
 import { base32 } from 'multiformats/bases/base32'
 import { reaches } from '../../../api/links.ts'
+import { sameBytes } from '../../../base/bytes.ts'
 import type { Random } from '../../../base/random.ts'
+import { storeId } from '../../../content/records/encoding.ts'
+import { recordLimits } from '../../../content/records/limits.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PreparedRows, TransactionalTable } from '../../../core/ports.ts'
 import {
@@ -56,12 +59,29 @@ const inbox = map('inbox', {
 })
 export type Inbox = TypeOf<typeof inbox>
 
+/** Identifies the name that a link is for among others that are spelled alike (name-binding.ts). */
+const nameLife = map('life of a name', {
+  /** The writes that were current when the link was made. */
+  dots: list('list of dots', map('dot', { store: storeId, count: count('count') }), recordLimits.storesMax),
+  /** How often, and when last, the name had been removed by then. */
+  removals: count('number of removals'),
+  removedMs: count('time'),
+  /** The name's version at the last lookup, and the time of that to within a day. */
+  version: text('version', recordLimits.bodyBytesMax),
+  checkedMs: count('time'),
+})
+export type NameLife = TypeOf<typeof nameLife>
+
 /** The folder or name that a link follows. */
 const source = map('source', {
   /** The start of the link's REF, in NFC. */
   name: text('name', limits.refCharactersMax),
   /** Undefined if the link follows a name. */
   folderIds: maybe(list('list of IDs', text('folder ID', limits.refCharactersMax), limits.recordSiblingsHeldMax)),
+  /** Only for a name. A link from before potluck 0.9.0 gets it when it is next resolved. */
+  life: maybe(nameLife),
+  /** The name still has a value that this machine gave it before the link was made. Only that may be private content. */
+  isOwnValue: maybe(flag),
 })
 export type Source = TypeOf<typeof source>
 
@@ -93,6 +113,11 @@ const link = map('link', {
   password: maybe(password),
   /** Browsers also get the hidden names. `shown` may have them either way, and a ticket gives all of it. */
   hidden: maybe(flag),
+  /**
+   * Which hidden names `shown` may have, if the link follows its REF with a ticket and without `hidden` (ticket-filter.ts):
+   * those that its next lookup finds, those that it has now, or those that have been noted.
+   */
+  ticketHidden: maybe(word<'next' | 'shown' | 'noted'>('state', ['next', 'shown', 'noted'])),
   /** The item has moved from a visible path to a hidden one. A ticket follows it there, but browsers need `hidden`. */
   isMovedToHidden: maybe(flag),
   /** Set only for an upload link, which serves no content. */
@@ -103,6 +128,8 @@ const link = map('link', {
   item: maybe(item),
   /** The last conclusive lookup found nothing, so `shown` is not served when a later one fails. */
   wasGone: maybe(flag),
+  /** The name that the link was made for has been removed. Unlike a folder or a file, it cannot be restored. */
+  hasNameEnded: maybe(flag),
   /** Set only for a link that is served through a hub (a reachable peer): its base URL there, and who can reach it. */
   web: maybe(map('address', { url: text('URL', limits.refCharactersMax), opens: word('reach', reaches) })),
   /** Set only for a link that another person's potluck may open directly, with this ticket. */
@@ -120,10 +147,20 @@ const links = message(link, {
   refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} among its links`),
 })
 
-/** Releases before 0.7.0 stored a link that follows the folder `photos` as it was typed, also as `./photos`. */
+/**
+ * Releases before 0.7.0 stored a link that follows the folder `photos` as it was typed, also as `./photos`. Those before
+ * 0.9.0 did not note the hidden files of a ticket.
+ */
 function decodeLink(bytes: Uint8Array): Link {
   const stored = links.decode(bytes)
-  return stored.follows ? { ...stored, ref: stored.ref.replace(/^(\.\/)+/, '') } : stored
+  if (!stored.follows) return stored
+
+  const ticketHidden = stored.ticketHidden ?? (stored.ticket && !stored.hidden ? 'next' : undefined)
+  return { ...stored, ref: stored.ref.replace(/^(\.\/)+/, ''), ticketHidden }
+}
+
+export function isSameLink(a: Link, b: Link): boolean {
+  return sameBytes(links.encode(a), links.encode(b))
 }
 
 /** The table of links, keyed by the hash of the secret so that lookup time reveals nothing about a secret. */

@@ -3,28 +3,36 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { useFallback } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { limits } from '../../../core/limits.ts'
 import { markOf } from '../../../folders/map/item-marks.ts'
+import type { Space } from '../../../folders/private/private-folder.ts'
 import { isHiddenPath } from '../../ground/local-paths/hidden.ts'
+import type { Resolved } from '../../ground/reading/reading.ts'
 import { linkRootPrefix } from '../../node/link-blocks.ts'
+import { requireRecords } from '../../node/membership.ts'
 import type { FolderView } from '../gate/folder-filter.ts'
 import type { Passage, Selected } from '../gate/gate.ts'
 import { linkTimes } from './limits.ts'
 import { followItem } from './link-item.ts'
-import { keyOf, type Link, type LinkTable } from './link-table.ts'
+import { isSameLink, keyOf, type Link, type LinkTable } from './link-table.ts'
 import type { LinksDeps } from './links-deps.ts'
 import { SourceLookup } from './source.ts'
+import type { TicketFilter } from './ticket-filter.ts'
 
 export interface StoredLinks {
   table: LinkTable
+  ticketFilter: TicketFilter
   /** The link with this secret, unless it has ended. */
   find(secret: string): Link | undefined
 }
 
 /** What a lookup finds out about a link. */
-export type Findings = Partial<Pick<Link, 'ref' | 'source' | 'item' | 'wasGone' | 'isMovedToHidden'>>
+export type Findings = Partial<
+  Pick<Link, 'ref' | 'source' | 'item' | 'wasGone' | 'hasNameEnded' | 'isMovedToHidden' | 'ticketHidden'>
+>
 
 interface RecentLookup {
   /** An error if the item was missing. Finding that out takes a search, which visitors must not repeat at will. */
@@ -33,7 +41,7 @@ interface RecentLookup {
   wasOpen: boolean
 }
 
-type TargetsDeps = Pick<LinksDeps, 'gate' | 'clock' | 'peer' | 'needFolders' | 'store'>
+type TargetsDeps = Pick<LinksDeps, 'gate' | 'clock' | 'peer' | 'needFolders' | 'needOnline' | 'store'>
 
 export class LinkTargets {
   readonly #deps: TargetsDeps
@@ -84,8 +92,9 @@ export class LinkTargets {
     // Read the link again, because another lookup may have followed a rename.
     const link = this.#links.find(given.secret) ?? given
     const lookup = this.lookupFor(link)
+    const { restrict, opensPrivate } = lookup
 
-    return this.#deps.gate.read(link, { ...options, restrict: lookup.restrict }, async (passage) => {
+    return this.#deps.gate.read(link, { ...options, restrict, opensPrivate }, async (passage) => {
       const { cid } = await this.select(link, lookup, passage)
       return cid
     })
@@ -122,9 +131,54 @@ export class LinkTargets {
 
     const selected = await passage.select({ locate })
 
-    // `doubt` is set if members that did not answer may have that folder or name.
+    // `doubt` is set if members that did not answer may have that folder or name. A known source stays the same then.
     if (!isNew && !passage.resolved.doubt) await this.storeFindings(link, findings)
-    return { ...selected, findings }
+    else if (link.source) await this.storeFindings(link, { source: lookup.found })
+    if (!link.ticketHidden || passage.resolved.isPinned) return { ...selected, findings }
+
+    const cid = await this.#withoutLaterHidden(link, selected.cid, passage)
+    return { ...selected, cid, findings: { ...findings, ticketHidden: 'noted' } }
+  }
+
+  async #withoutLaterHidden(link: Link, cid: CID, passage: Passage): Promise<CID> {
+    const { ticketFilter, find } = this.#links
+    // Read the link again, because another lookup may have noted its hidden files.
+    const { secret, shown, ticketHidden } = find(link.secret) ?? link
+
+    if (ticketHidden !== 'noted') {
+      await ticketFilter.allow(secret, ticketHidden === 'shown' ? shown! : cid, passage)
+      await this.storeFindings(find(secret) ?? link, { ticketHidden: 'noted' })
+    }
+    return await ticketFilter.filtered(secret, cid, passage)
+  }
+
+  /**
+   * Notes the hidden files of a ticket from before potluck 0.9.0. If its target cannot be read now, those that it last
+   * had count, and not those that a later lookup finds.
+   */
+  async noteHiddenFiles(link: Link, options: Abortable): Promise<void> {
+    await this.lookUp(link, options).catch(useFallback)
+    options.signal?.throwIfAborted()
+
+    const stored = this.#links.find(link.secret)
+    if (stored?.ticketHidden === 'next') await this.storeFindings(stored, { ticketHidden: 'shown' })
+  }
+
+  /**
+   * Where to read a root that a link shows. A CID alone must not decide that: a member who cannot read a private folder
+   * may know its CIDs, and put one into a name or another folder.
+   */
+  placeOf(link: Link, root: CID): Resolved {
+    const { store, peer } = this.#deps
+    const { source, follows, shown } = link
+    if (store.has(root)) return { root, path: [] }
+
+    const kept = store.pins.kept(rootNameOf(link))
+    const isChosenContent = root.equals(shown) && (!follows || source?.isOwnValue === true)
+    const isChosen = ({ id, store }: Space): boolean =>
+      source?.folderIds?.includes(id) || (isChosenContent && store.hide(root).equals(kept))
+
+    return { root, path: [], space: peer.online?.folders?.private.all().find(isChosen) }
   }
 
   /** After a failed lookup, a link keeps showing its last content, unless its target is known to be gone. */
@@ -180,9 +234,15 @@ export class LinkTargets {
 
   /** A lookup that accepts only the folder or name that the link was made for. Without a link, it accepts any. */
   lookupFor(link: Link | undefined): SourceLookup {
-    const { needFolders, store } = this.#deps
+    const { needFolders, needOnline, store, clock } = this.#deps
+    const deps = {
+      folders: needFolders,
+      records: () => requireRecords(needOnline().components),
+      clock,
+      onNameEnded: () => this.storeFindings(link!, { hasNameEnded: true, wasGone: true }),
+    }
 
-    return new SourceLookup(needFolders, link && { ...link, kept: store.pins.kept(rootNameOf(link)) })
+    return new SourceLookup(deps, link && { ...link, kept: store.pins.kept(rootNameOf(link)) })
   }
 
   /** Stores what a lookup has found out, if that is new. */
@@ -191,14 +251,8 @@ export class LinkTargets {
     if (link?.ref !== ref) return
 
     const next = { ...link, ...found }
-    const textOf = ({ ref, source, item, wasGone, isMovedToHidden }: Link): string =>
-      JSON.stringify([ref, source, fieldsOf(item), wasGone, isMovedToHidden])
-    if (textOf(next) !== textOf(link)) await this.#links.table.put(next)
+    if (!isSameLink(next, link)) await this.#links.table.put(next)
   }
-}
-
-function fieldsOf(item: Link['item']): unknown[] {
-  return item ? [item.isFolder, item.dot, item.sinceMs, item.content?.toString(), item.isGone] : []
 }
 
 /** The name of the store root that protects a link's content from garbage collection. */

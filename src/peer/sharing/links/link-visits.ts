@@ -1,5 +1,5 @@
 // Tracks the requests that visitors of links have in progress. A request is aborted with LINK_ENDED when its link
-// expires or is removed, or when the folder that the link follows is removed.
+// expires or is removed, or when the folder or name that the link follows is removed.
 import { type Abortable, linkedController } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -35,7 +35,7 @@ export class LinkVisits {
 
     const requests = this.#requestsBySecret.get(secret) ?? new Set()
     this.#requestsBySecret.set(secret, requests.add(controller))
-    const stopWatching = this.#watchFolder(link, end, controller)
+    const stopWatching = this.#watchSource(link, end, controller)
 
     try {
       return await work(controller.signal)
@@ -48,8 +48,8 @@ export class LinkVisits {
     }
   }
 
-  /** Calls `onGone` if the folder that a link follows is removed. Returns a function that stops watching. */
-  #watchFolder({ secret, follows }: Link, onGone: () => void, { signal }: Abortable): () => void {
+  /** Calls `onGone` if the folder or name that a link follows is removed. Returns a function that stops watching. */
+  #watchSource({ secret, follows }: Link, onGone: () => void, { signal }: Abortable): () => void {
     if (!follows) return () => {}
 
     const { clock } = this.#deps
@@ -59,7 +59,7 @@ export class LinkVisits {
 
       // Read the link again, because its folder may have been renamed.
       const link = this.#links.find(secret)
-      if (!link?.source?.folderIds || this.#targets.isFolderOpen(link)) return
+      if (!link?.source || this.#targets.isFolderOpen(link)) return
 
       this.#targets.shownBy(link, { signal }).catch((error: unknown) => {
         if (codeOf(error) === 'REF_NOT_FOUND') onGone()

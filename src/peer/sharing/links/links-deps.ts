@@ -16,7 +16,7 @@ import type { LinkReachability } from './reachability.ts'
 import type { ReceivingDeps } from './receiving.ts'
 
 export interface LinksDeps extends ReceivingDeps {
-  store: Pick<Store, 'table' | 'pins'>
+  store: Pick<Store, 'table' | 'pins' | 'has'>
   gate: Pick<SharingGate, 'admit' | 'read' | 'viewOf'>
   operations: Operations
   needOnline: () => Online
@@ -36,7 +36,7 @@ export interface LinksDeps extends ReceivingDeps {
     readonly online:
       | {
           components: { pins: Pick<Pins, 'status' | 'passed'>; linkBlocks?: LinkBlocks | undefined }
-          folders?: Pick<AllFolders, 'all'> | undefined
+          folders?: Pick<AllFolders, 'all' | 'private'> | undefined
         }
       | undefined
   }

@@ -19,6 +19,7 @@ import { parseCid } from '../../../core/cid.ts'
 import { hasTicket } from '../../../core/input/pasted-message.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { decodeGuestTicket } from '../../../network/p2p/door/ticket.ts'
+import type { Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { refPrefix } from '../gate/argument.ts'
 import type { Admitted } from '../gate/gate.ts'
@@ -37,6 +38,7 @@ import type { Base } from './reachability.ts'
 import { inboxLimits, Receiving, type SentFile } from './receiving.ts'
 import { SentBefore } from './sent-before.ts'
 import type { SourceLookup } from './source.ts'
+import { TicketFilter } from './ticket-filter.ts'
 import { webBase } from './web.ts'
 
 export class Links extends WakeableWorker implements PeerLinks {
@@ -45,6 +47,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   readonly #deps: LinksDeps
   readonly #table: LinkTable
   readonly #sentBefore: SentBefore
+  readonly #ticketFilter: TicketFilter
   readonly #receiving: Receiving
   readonly #targets: LinkTargets
   readonly #content: LinkContent
@@ -58,13 +61,14 @@ export class Links extends WakeableWorker implements PeerLinks {
     this.passwords = new PasswordGate(deps)
     this.#table = new LinkTable(deps.store.table('links'))
     this.#sentBefore = new SentBefore(deps.store.table('link-uploads'))
+    this.#ticketFilter = new TicketFilter(deps.store.table('link-hidden'))
     this.#receiving = new Receiving(deps, {
       sentBefore: this.#sentBefore,
       find: (secret) => this.find(secret),
       put: (link) => this.#table.put(link),
     })
 
-    const stored = { table: this.#table, find: (secret: string) => this.find(secret) }
+    const stored = { table: this.#table, ticketFilter: this.#ticketFilter, find: (secret: string) => this.find(secret) }
     this.#targets = new LinkTargets(deps, stored)
     this.#content = new LinkContent(deps, stored, this.#targets)
     this.#visits = new LinkVisits(deps, stored, this.#targets)
@@ -269,6 +273,17 @@ export class Links extends WakeableWorker implements PeerLinks {
     return this.#targets.shownBy(link, options)
   }
 
+  /** Where to read a root that `shownBy` has given. */
+  placeOf(link: Link, root: CID): Resolved {
+    // Read the link again, because its folder may have been made private.
+    return this.#targets.placeOf(this.find(link.secret) ?? link, root)
+  }
+
+  /** Whether a ticket's guest must learn nothing of a path, because it is hidden and was written later. */
+  withholds({ secret, follows, ticketHidden }: Link, names: readonly string[]): boolean {
+    return follows && ticketHidden !== undefined && this.#ticketFilter.withholds(secret, names)
+  }
+
   status(): string {
     return `${this.#table.all().length} links`
   }
@@ -280,6 +295,10 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
+
+    // First, because fetching the content of other links can take long.
+    for (const link of this.#active())
+      if (link.follows && link.ticketHidden === 'next') await this.#targets.noteHiddenFiles(link, { signal })
 
     for (const { secret } of this.#table.all()) {
       // Read the link again, because it may have been removed since this step began.
@@ -326,7 +345,11 @@ export class Links extends WakeableWorker implements PeerLinks {
   async #end(link: Pick<Link, 'secret'>, reason: Reason = { kind: 'withdrawn' }): Promise<void> {
     this.#secretsBeingRemoved.add(link.secret)
     try {
-      const removals = [this.#table.removal(link), this.#sentBefore.removal(link.secret)]
+      const removals = [
+        this.#table.removal(link),
+        this.#sentBefore.removal(link.secret),
+        this.#ticketFilter.removal(link.secret),
+      ]
       await this.#deps.store.pins.release([rootNameOf(link)], reason, () => {
         for (const remove of removals) remove()
       })

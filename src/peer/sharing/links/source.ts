@@ -1,21 +1,37 @@
 // Resolves a link's REF (the text that says what it shows) only through its *source*: the folder or name that the link
 // was made for. For example, if the folder `photos` is removed and another one gets that name, visitors of a link to
-// `photos/2024` must not see the new folder. Folders are therefore compared by their IDs.
+// `photos/2024` must not see the new folder. Folders are therefore compared by their IDs, and names by their lives
+// (name-binding.ts).
 //
 // There are three cases. A link that is being created takes whatever its REF means now as its source. A stored link has
 // its source. A *legacy* link, from before potluck 0.6.0, has none, so its source is inferred.
 import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { textOf } from '../../../content/records/name-info.ts'
+import type { Names } from '../../../content/records/names.ts'
+import type { Found, GetOptions } from '../../../content/records/types.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { idsMeantAt } from '../../../folders/registry/definitions.ts'
 import { folderIdOf } from '../../../network/rights/statement.ts'
+import type { Resolved } from '../../ground/reading/reading.ts'
 import type { NameResolvers } from '../../ground/reading/refs.ts'
 import { FolderIdentities } from './folder-identities.ts'
 import type { Link, Source } from './link-table.ts'
+import { checked, hasEnded, lifeOf, type NameState, valueIn } from './name-binding.ts'
 
 /** `shown` is the CID that the REF last resolved to. A `source` without `folderIds` is a name, not a folder. */
-interface StoredLink extends Pick<Link, 'source' | 'shown' | 'madeMs'> {
+interface StoredLink extends Pick<Link, 'source' | 'shown' | 'madeMs' | 'wasGone' | 'hasNameEnded'> {
   /** The CID under which the store keeps `shown`. The two differ for the encrypted content of a private folder. */
   kept: Link['shown']
+}
+
+interface LookupDeps {
+  folders: () => AllFolders
+  records: () => { names: Pick<Names, 'record' | 'history'>; members: { self: PeerId } }
+  clock: Clock
+  /** Stores that the link's name has been removed. */
+  onNameEnded: () => Promise<void>
 }
 
 type FolderResolver = NonNullable<NameResolvers['folder']>
@@ -24,32 +40,39 @@ type FolderResolver = NonNullable<NameResolvers['folder']>
 export class SourceLookup {
   /** What the REF has resolved through. Undefined for a CID, an IPNS name or a pin. */
   found: Source | undefined
-  readonly #folders: () => AllFolders
+  readonly #deps: LookupDeps
   readonly #identities: FolderIdentities
   readonly #link: StoredLink | undefined
 
   /** `link` is undefined while the link is being created. */
-  constructor(folders: () => AllFolders, link: StoredLink | undefined) {
-    this.#folders = folders
-    this.#identities = new FolderIdentities(folders)
+  constructor(deps: LookupDeps, link: StoredLink | undefined) {
+    this.#deps = deps
+    this.#identities = new FolderIdentities(deps.folders)
     this.#link = link
   }
 
   /** Wraps the resolvers of REFs, so that they find only this link's source. */
-  readonly restrict = ({ folder, names, ipns, pinsLabeled }: NameResolvers): NameResolvers => {
+  readonly restrict = ({ folder, ipns, pinsLabeled }: NameResolvers): NameResolvers => {
     const restricted: NameResolvers = {
       ipns,
       folder: async (name, options) => {
         if (!folder) return undefined
         return await this.#resolveFolder(folder, name.normalize('NFC'), options)
       },
-      names: { get: (name, options = {}) => this.#resolveName(names, name, options) },
+      names: { get: (name, options = {}) => this.#resolveName(name, options) },
     }
 
     // Only a new link may look up a pin, because a link to a pin is fixed to its CID when it is created.
     const isNewLink = !this.#link
     return pinsLabeled && isNewLink ? { ...restricted, pinsLabeled } : restricted
   }
+
+  /**
+   * Whether a root that no folder's name has led to may be looked up in private folders. Any member can point a name or
+   * a pin's label at a CID, and a stranger an IPNS name, without being able to read it.
+   */
+  readonly opensPrivate = ({ ipnsNames, isPinned }: Resolved): boolean =>
+    !ipnsNames && !isPinned && (!this.found || this.found.isOwnValue === true)
 
   /** The root of the folder `name`, if that is the one that the link was made for. `rootOf` resolves any folder. */
   async #resolveFolder(
@@ -80,7 +103,7 @@ export class SourceLookup {
     const afterRead = await this.#identities.current(name, current.ids, options)
     if (!afterRead) return undefined
 
-    this.found = { name, folderIds: current.ids }
+    this.found = { name, folderIds: current.ids, life: undefined, isOwnValue: undefined }
     return root
   }
 
@@ -99,7 +122,7 @@ export class SourceLookup {
    * folder.
    */
   async #inferFolderIds(name: string, options: Abortable): Promise<readonly string[]> {
-    const folders = this.#folders()
+    const folders = this.#deps.folders()
     const legacyLink = this.#link
 
     const privateFolder = await folders.privateOf(name, options)
@@ -132,26 +155,48 @@ export class SourceLookup {
 
   /** Whether the ledger of rights has a statement about a private folder from this time or later. */
   #hasStatementSince(folderId: string, sinceMs: number): boolean {
-    const statements = this.#folders().private.deps.ledger.all()
+    const statements = this.#deps.folders().private.deps.ledger.all()
     return statements.some((statement) => folderIdOf(statement) === folderId && sinceMs <= statement.atMs)
   }
 
-  async #resolveName(
-    names: NameResolvers['names'],
-    typed: string,
-    options: Abortable,
-  ): Promise<{ value: string | null }> {
+  async #resolveName(typed: string, options: GetOptions): Promise<{ value: string | null }> {
     const name = typed.normalize('NFC')
-    const source = this.#link?.source
+    const link = this.#link
+    const source = link?.source
     const isForThisName = source?.name === name && !source.folderIds
-    if (source && !isForThisName) return { value: null }
+    if (link?.hasNameEnded || (source && !isForThisName)) return { value: null }
 
-    const read = await names.get(typed, options)
-    if (read.value === null) return read
-    if (await this.#mayHaveMeantFolder(name, read.value, options)) return { value: null }
+    const { names, members } = this.#deps.records()
+    const found = await names.record(typed, options)
+    if (!source) {
+      const winner = found.winner?.value
+      if (!winner || (await this.#mayHaveMeantFolder(name, textOf(winner), options))) return { value: null }
+    }
 
-    this.found = { name, folderIds: undefined }
-    return read
+    const state = await this.#stateOf(name, found, options)
+    if (link && hasNameEnded(link, state)) {
+      await this.#deps.onNameEnded()
+      return { value: null }
+    }
+
+    const life = source?.life ? checked(source.life, state) : lifeOf(state)
+    const write = valueIn(life, found)
+    if (!write?.value) return { value: null }
+
+    const isOwnValue = write.author === members.self && write.atMs <= (link?.madeMs ?? Number.POSITIVE_INFINITY)
+    this.found = { name, folderIds: undefined, life, isOwnValue: isOwnValue || undefined }
+    return { value: textOf(write.value) }
+  }
+
+  /** Asks for the name's history only if the name has changed. */
+  async #stateOf(name: string, found: Found, { signal }: Abortable): Promise<NameState> {
+    const removalTimes = found.siblings.flatMap(({ value, atMs }) => (value ? [] : [atMs]))
+
+    if (found.context !== this.#link?.source?.life?.version) {
+      for await (const { value, at } of this.#deps.records().names.history(name, { r: 'one', signal }))
+        if (value === null) removalTimes.push(Date.parse(at) || 0)
+    }
+    return { found, removedMs: Math.max(0, ...removalTimes), nowMs: Math.floor(this.#deps.clock.nowMs()) }
   }
 
   /** True for a legacy link that may have been made for a folder of this name. */
@@ -162,9 +207,17 @@ export class SourceLookup {
     // The name points to exactly what the link last showed, so nothing new is disclosed.
     if (value.trim() === String(link.shown)) return false
 
-    const folders = this.#folders()
+    const folders = this.#deps.folders()
     if (folders.private.all().some((folder) => folder.name === name)) return true
 
     return (await folders.plainRecord(name, options)) !== undefined
   }
+}
+
+/** A link from before potluck 0.9.0 knows only when it was made, and whether its last lookup found nothing. */
+function hasNameEnded({ source, madeMs, wasGone }: StoredLink, state: NameState): boolean {
+  if (source?.life) return hasEnded(source.life, state, madeMs)
+
+  const isUnchanged = state.found.winner !== undefined && state.found.winner.atMs <= madeMs
+  return state.removedMs > madeMs || (wasGone === true && !isUnchanged)
 }

@@ -41,7 +41,7 @@ export interface Offer extends Pick<Link, 'secret' | 'password' | 'name' | 'isFo
 }
 
 export interface LinkOfferDeps {
-  links: Pick<Links, 'find' | 'whileOpen' | 'shownBy' | 'restrictionOf' | 'receive'>
+  links: Pick<Links, 'find' | 'whileOpen' | 'shownBy' | 'placeOf' | 'withholds' | 'restrictionOf' | 'receive'>
   reading: Pick<Reading, 'run'>
   readable: BlockStore
   operations: Operations
@@ -60,12 +60,17 @@ export function linkOffer(deps: LinkOfferDeps, secret: string): Offer | undefine
     operations.run(options, (signal) => links.whileOpen(link, { signal }, work))
 
   const withBlocks: Offer['withBlocks'] = (root, options, work) =>
-    reading.run(`/ipfs/${root}`, 'ticket', options, (content, { space: privateFolder }) => {
-      if (privateFolder?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
+    reading.run(
+      `/ipfs/${root}`,
+      'ticket',
+      { ...options, resolved: links.placeOf(link, root) },
+      (content, { space: privateFolder }) => {
+        if (privateFolder?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
 
-      // The blocks of a private folder are read through its own store.
-      return work(content, privateFolder?.store.readable ?? readable)
-    })
+        // The blocks of a private folder are read through its own store.
+        return work(content, privateFolder?.store.readable ?? readable)
+      },
+    )
 
   return {
     secret,
@@ -95,6 +100,8 @@ async function withFolderAttributes(
 ): Promise<void> {
   // A link either follows the current content of `ref`, or is fixed to the CID `shown`.
   const { ref, follows, shown } = link
+  if (link.source && !link.source.folderIds) return await work(noAttributes)
+
   let hasBegun = false
 
   try {
@@ -104,7 +111,8 @@ async function withFolderAttributes(
       if (isCurrent) attributesAt = await attributesOfRef(folders(), content, { ref, path: resolved.path, signal })
 
       hasBegun = true
-      await work(attributesAt ?? noAttributes)
+      const permitted = attributesAt ?? noAttributes
+      await work((names) => (links.withholds(link, names) ? noAttributes : permitted)(names))
     })
   } catch (error) {
     if (hasBegun) throw error
