@@ -161,14 +161,14 @@ const selection = object({
   files: count('the files that would be added'),
   hidden: list(text(), 'paths whose last name begins with a dot; what is below them is left out too'),
   ignored: list(text(), "the same for paths that a .potluckignore ignores, private folders and potluck's own data"),
-  mayBePrivate: flag('the directory of a private folder on this machine has the same `name`'),
+  mayBePrivate: flag('a private folder on this machine, or a directory in it, has the same `name`'),
 })
 export type Selection = TypeOf<typeof selection>
 
 type Bytes = AsyncIterable<Uint8Array>
 
 const uploadedName = optional(
-  text("the directory's own name, by which private folders and potluck's home directory are recognized in it"),
+  text("the directory's own name, by which shared folders and potluck's home directory are recognized"),
 )
 const packedFiles = positional<[files: Bytes]>({
   files: bytes(

@@ -60,6 +60,34 @@ test('a private folder of this machine is left out of a directory that is named 
   await peer.folders.close('diary')
 })
 
+test('a directory of a shared folder loses what add leaves out of it, and a namesake does not', async () => {
+  await using disk = await mkdtempDisposable(join(tmpdir(), 'potluck-add-files-'))
+  const files = { 'main.py': 'code', 'server.pem': 'key', 'out/a.o': 'a', 'lib/b.log': 'b', 'lib/out/c': 'c' }
+  const onDisk = { '.potluckignore': '*.pem\n/work/project/out/\n', 'work/.potluckignore': '*.log\n' }
+  for (const [path, content] of Object.entries(files)) onDisk[`work/project/${path}`] = content
+  for (const [path, content] of Object.entries(onDisk)) {
+    await mkdir(dirname(join(disk.path, 'docs', path)), { recursive: true })
+    await writeFile(join(disk.path, 'docs', path), content)
+  }
+
+  for (const isPrivate of [false, true]) {
+    const name = `docs-${isPrivate}`
+    await peer.folders.share(join(disk.path, 'docs'), { name, private: isPrivate, yes: true })
+
+    const { cid } = await peer.add(join(disk.path, 'docs/work/project'), { onlyHash: true, yes: true })
+    assert.equal((await peer.addFiles(pack(files), { name: 'project' })).cid, cid)
+    assert.partialDeepStrictEqual(await peer.addFilesPreview(pack(files), { name: 'project' }), {
+      files: 2,
+      ignored: ['server.pem', 'out', 'lib/b.log'],
+      mayBePrivate: isPrivate,
+    })
+
+    assert.equal((await peer.addFilesPreview(pack({ 'other.pem': '' }), { name: 'project' })).files, 1)
+    assert.equal((await peer.addFilesPreview(pack({ 'a.o': 'a' }), { name: 'out' })).files, 1)
+    await peer.folders.close(name)
+  }
+})
+
 test('a faulty upload pins nothing', async () => {
   const before = await peer.overview.content()
   const whole = pack({ 'a.txt': 'x'.repeat(600_000) })

@@ -1,9 +1,9 @@
 // Decides what `add/files` takes of an uploaded directory: the same that `add` takes of it on a disk. A browser does
-// not say where the directory is. So rules above it are unknown, and a private folder or potluck's own data is
-// recognized by the end of its path.
-import { basename, join } from 'node:path'
+// not say where the directory is. So shared folders are searched for its name (upload-origins.ts), and a private folder
+// or potluck's own data in it is recognized by the end of its path.
+import { join } from 'node:path'
 import type { Selection } from '../../../api/content.ts'
-import type { Abortable } from '../../../base/abort.ts'
+import { type Abortable, abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { entriesMax, type MemoryEntry, namesIn } from '../../../content/files/add/add-entries.ts'
 import { unpackFiles } from '../../../content/files/add/packed-files.ts'
@@ -11,11 +11,13 @@ import { readAtMost } from '../../../content/files/pull.ts'
 import { isGuestState } from '../../../content/files/write/temporary.ts'
 import type { Store } from '../../../content/store/open.ts'
 import { limits } from '../../../core/limits.ts'
+import type { Table } from '../../../core/ports.ts'
 import { folderDirectories } from '../../../folders/ignore/ignored-paths.ts'
 import { isRuleFile, parseRules } from '../../../folders/ignore/patterns.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import { LocalRules } from './local-rules.ts'
+import { type UploadOrigin, uploadOrigins } from './upload-origins.ts'
 
 /** Bounds the memory for their rules. */
 const ruleFilesMax = 1_000
@@ -33,6 +35,7 @@ interface UploadOptions extends Abortable {
 export class UploadedDirectory {
   readonly #packed: AsyncIterable<Uint8Array>
   readonly #options: UploadOptions
+  readonly #folders: Table
   readonly #privatePaths: string[]
   /** The local paths that `add` would leave out. */
   readonly #withheldPaths: string[]
@@ -40,13 +43,15 @@ export class UploadedDirectory {
   /** The parsed ignore files, by their directory. */
   readonly #ruleFiles = new Map<string, string[]>()
   readonly #leftOut = { hidden: new Set<string>(), ignored: new Set<string>() }
+  #origins: UploadOrigin[] = []
   #fileCount = 0
 
   constructor({ home, store }: UploadDeps, packed: AsyncIterable<Uint8Array>, options: UploadOptions) {
     this.#packed = packed
     this.#options = options
+    this.#folders = store.table('folders')
 
-    const privateFolders = folderDirectories(store.table('folders')).filter(({ isPrivate }) => isPrivate)
+    const privateFolders = folderDirectories(this.#folders).filter(({ isPrivate }) => isPrivate)
     this.#privatePaths = privateFolders.map(({ path }) => path)
     const blockDirectories = store.disks.places().map(({ directory }) => directory)
     // The uploaded directory may be the home directory itself.
@@ -59,12 +64,15 @@ export class UploadedDirectory {
   /** Complete once `entries` has ended. */
   get selection(): Selection {
     const { hidden, ignored } = this.#leftOut
-    const mayBePrivate = this.#privatePaths.some((path) => basename(path) === this.#options.name)
+    const mayBePrivate = this.#origins.some(({ isInPrivateFolder }) => isInPrivateFolder)
     return { files: this.#fileCount, hidden: [...hidden], ignored: [...ignored], mayBePrivate }
   }
 
-  /** Yields what is added. Throws REQUEST_INVALID, and as `unpackFiles` and `namesIn` do. */
+  /** Yields what is added. Throws REQUEST_INVALID, and as `unpackFiles`, `namesIn` and `uploadOrigins` do. */
   async *entries(): AsyncGenerator<MemoryEntry> {
+    const { name, signal } = this.#options
+    if (name) this.#origins = await abortable(uploadOrigins(this.#folders, name, { signal }), signal)
+
     const ruleFiles: string[][] = []
     let entryCount = 0
 
@@ -87,10 +95,10 @@ export class UploadedDirectory {
   }
 
   /** The entry, or if it is left out, the directory above it that `add` would still create. */
-  *#partOf(names: readonly string[], content: MemoryEntry['content']): Generator<MemoryEntry> {
+  async *#partOf(names: readonly string[], content: MemoryEntry['content']): AsyncGenerator<MemoryEntry> {
     for (let depth = 1; depth <= names.length; depth++) {
       const path = names.slice(0, depth)
-      const reason = this.#reasonFor(path, { isDirectory: depth < names.length || !content })
+      const reason = await this.#reasonFor(path, { isDirectory: depth < names.length || !content })
       if (!reason) continue
 
       this.#leftOut[reason].add(path.join('/'))
@@ -102,11 +110,15 @@ export class UploadedDirectory {
     yield { path: names.join('/'), content }
   }
 
-  #reasonFor(names: readonly string[], { isDirectory }: { isDirectory: boolean }): 'hidden' | 'ignored' | undefined {
+  async #reasonFor(
+    names: readonly string[],
+    { isDirectory }: { isDirectory: boolean },
+  ): Promise<'hidden' | 'ignored' | undefined> {
     const name = names.at(-1)!
     if (this.#rules.ignores(join('/', ...names), isDirectory) || isGuestState(name)) return 'ignored'
 
     if (this.#isWithheld(names)) return 'ignored'
+    for (const origin of this.#origins) if (await origin.ignores(names, isDirectory)) return 'ignored'
 
     return name.startsWith('.') ? 'hidden' : undefined
   }

@@ -115,7 +115,7 @@ function Plan({ additions }) {
       sum(additions, ({ files }) => files),
       'file',
     )}, ${sizeText(sum(additions, ({ bytes }) => bytes))}</p>
-    ${additions.some(({ mayBePrivate }) => mayBePrivate) && html`<p class="banner care">One of your private folders has this name. If this is it, adding stores its files unencrypted.</p>`}
+    ${additions.some(({ mayBePrivate }) => mayBePrivate) && html`<p class="banner care">A private folder, or a directory in one, has this name. If this is it, adding stores its files unencrypted.</p>`}
     ${hidden.length > 0 && html`<p class="banner care">Hidden, but added because you chose it: ${hidden.slice(0, listedMax).join(', ')}</p>`}
     ${
       leftOut.length > 0 &&
