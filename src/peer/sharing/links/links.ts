@@ -296,9 +296,9 @@ export class Links extends WakeableWorker implements PeerLinks {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
 
-    // First, because fetching the content of other links can take long.
-    for (const link of this.#active())
-      if (link.follows && link.ticketHidden === 'next') await this.#targets.noteHiddenFiles(link, { signal })
+    // First and all at once, because a hidden file that is written while a ticket waits for its turn would count.
+    const unnoted = this.#active().filter(({ follows, ticketHidden }) => follows && ticketHidden === 'next')
+    await Promise.all(unnoted.map((link) => this.#targets.noteHiddenFiles(link, { signal })))
 
     for (const { secret } of this.#table.all()) {
       // Read the link again, because it may have been removed since this step began.

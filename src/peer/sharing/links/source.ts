@@ -52,14 +52,14 @@ export class SourceLookup {
   }
 
   /** Wraps the resolvers of REFs, so that they find only this link's source. */
-  readonly restrict = ({ folder, ipns, pinsLabeled }: NameResolvers): NameResolvers => {
+  readonly restrict = ({ folder, names, ipns, pinsLabeled }: NameResolvers): NameResolvers => {
     const restricted: NameResolvers = {
       ipns,
       folder: async (name, options) => {
         if (!folder) return undefined
         return await this.#resolveFolder(folder, name.normalize('NFC'), options)
       },
-      names: { get: (name, options = {}) => this.#resolveName(name, options) },
+      names: { get: (name, options = {}) => this.#resolveName(names, name, options) },
     }
 
     // Only a new link may look up a pin, because a link to a pin is fixed to its CID when it is created.
@@ -159,20 +159,25 @@ export class SourceLookup {
     return statements.some((statement) => folderIdOf(statement) === folderId && sinceMs <= statement.atMs)
   }
 
-  async #resolveName(typed: string, options: GetOptions): Promise<{ value: string | null }> {
+  async #resolveName(
+    names: NameResolvers['names'],
+    typed: string,
+    options: GetOptions,
+  ): Promise<{ value: string | null }> {
     const name = typed.normalize('NFC')
     const link = this.#link
     const source = link?.source
     const isForThisName = source?.name === name && !source.folderIds
     if (link?.hasNameEnded || (source && !isForThisName)) return { value: null }
 
-    const { names, members } = this.#deps.records()
-    const found = await names.record(typed, options)
+    // A new or legacy link has no source yet, so first check that the text means a name at all.
     if (!source) {
-      const winner = found.winner?.value
-      if (!winner || (await this.#mayHaveMeantFolder(name, textOf(winner), options))) return { value: null }
+      const { value } = await names.get(typed, options)
+      if (value === null || (await this.#mayHaveMeantFolder(name, value, options))) return { value: null }
     }
 
+    const records = this.#deps.records()
+    const found = await records.names.record(typed, options)
     const state = await this.#stateOf(name, found, options)
     if (link && hasNameEnded(link, state)) {
       await this.#deps.onNameEnded()
@@ -183,7 +188,7 @@ export class SourceLookup {
     const write = valueIn(life, found)
     if (!write?.value) return { value: null }
 
-    const isOwnValue = write.author === members.self && write.atMs <= (link?.madeMs ?? Number.POSITIVE_INFINITY)
+    const isOwnValue = write.author === records.members.self && write.atMs <= (link?.madeMs ?? Number.POSITIVE_INFINITY)
     this.found = { name, folderIds: undefined, life, isOwnValue: isOwnValue || undefined }
     return { value: textOf(write.value) }
   }

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { linkTimes } from '../../../../src/peer/sharing/links/limits.ts'
 import { LinkTable } from '../../../../src/peer/sharing/links/link-table.ts'
+import { until } from '../../../twins/until.ts'
 import { openOwner } from '../gate/owner.ts'
 import { fetchTo } from './guest.ts'
 
@@ -89,6 +90,27 @@ for (const kind of ['folder', 'name']) {
       assert.deepEqual(await filesBy(ticket), sent)
     })
 }
+
+test('a ticket of 0.8.0 does not wait for another whose target cannot be found', async (t) => {
+  const table = new LinkTable(rpc.deps.store.table('links'))
+  const secrets = []
+  for (const name of ['stuck', 'quick'])
+    secrets.push(secretOf(await owner.links.create(await sources.name(name, first), { ticket: true, hidden: true })))
+
+  const unstuck = Promise.withResolvers()
+  const resolve = reading.resolve.bind(reading)
+  t.mock.method(reading, 'resolve', async (ref, options) => {
+    if (ref === 'stuck') await unstuck.promise
+    return await resolve(ref, options)
+  })
+  for (const secret of secrets) await table.put({ ...table.get(secret), hidden: undefined })
+
+  const stepping = links.step(signal)
+  await until('its hidden files are noted', () => table.get(secrets[1]).ticketHidden === 'noted').finally(
+    unstuck.resolve,
+  )
+  await stepping
+})
 
 test('the hidden paths of a ticket are deleted with it', async () => {
   const rowCount = () => [...rpc.deps.store.table('link-hidden').range({})].length
