@@ -77,7 +77,14 @@ export async function openLinks() {
     base: async () => ({ url: gateway.address, opens: 'machine' }),
     answer: (question: string) => `answer to ${question}`,
   } as unknown as LinksDeps['opening']
-  const store = { table: () => table as never, pins }
+  const store = {
+    table: () => table as never,
+    pins,
+    has: (cid: CID) => blocks.has(cid),
+    // Only a ticket, or a link into a folder, writes blocks.
+    lease: () => undefined,
+    writer: () => undefined,
+  }
   const pinned = { status: async (cid: CID) => (cid.equals(file.cid) ? { label: 'notes.txt' } : undefined) }
   const zeroMs = clock.nowMs() - clock.monotonicMs()
   const passed = { expiredBeforeMs: (periodMs) => zeroMs + clock.monotonicMs() - periodMs }
@@ -85,7 +92,7 @@ export async function openLinks() {
   const deps = {
     log: silentLog,
     store,
-    gate: new SharingGate({ reading } as never),
+    gate: new SharingGate({ reading, store } as never),
     tickets: { sends: () => new Map() },
     operations: new Operations(),
     opening,
