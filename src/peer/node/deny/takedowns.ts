@@ -195,6 +195,7 @@ export class Takedowns extends WakeableWorker {
     if (!hasRecords) return undefined
 
     const mirror: RecordMirror = {
+      ruleSinceMs: (id) => this.rules.entries.get(id)?.sinceMs,
       ids: (after) => [...this.rules.entries.keys()].filter((id) => id > after).sort(),
       apply: (id, found) => this.rules.set(id, entryOf(found, ledger)),
       end: (id) => this.rules.set(id, undefined),

@@ -122,7 +122,7 @@ export class KeyStore {
     if (!root) return !this.#pointsAtMachine(value)
 
     const read = await records.get(publicationKey(root), { signal })
-    const isPublished = publicationOf(acceptPartial(read), ledger) !== undefined
+    const isPublished = publicationOf(records.known.learnRemoval(acceptPartial(read)), ledger) !== undefined
     return isPublished || mapRead(read, () => false)
   }
 
