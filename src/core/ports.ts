@@ -419,6 +419,8 @@ export interface Dht {
   ): Promise<number>
   /** The values that the nearest servers and this peer store under the key, unverified and unordered. */
   getValues(key: Uint8Array, options?: Abortable): Promise<Uint8Array[]>
+  /** Deletes the stored values of such keys. From now on this peer does not store, give out or send them. */
+  refuseValues?(isRefused: (key: Uint8Array) => boolean): void
 }
 
 /** Publish/subscribe by topic. Messages may be lost or duplicated; their author is authenticated. */

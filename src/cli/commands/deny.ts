@@ -1,11 +1,12 @@
 // `potluck deny`: the commands that add, remove, list and import the rules for what is not served to strangers.
 import { basename } from 'node:path'
-import type { DenyChange, DenyEntry } from '../../api/deny.ts'
+import type { DenyChange, DenyEntry, Stopped } from '../../api/deny.ts'
 import { counted } from '../../core/units.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { isStream, sourceAt } from '../source.ts'
 import { sayUnconfirmed } from '../unconfirmed.ts'
+import { cwdFor } from './contents-text.ts'
 
 export const registerDeny: Register = (parent) => {
   const deny = parent.command('deny').description('stop serving content to strangers, without deleting it')
@@ -16,7 +17,7 @@ export const registerDeny: Register = (parent) => {
     summary: 'stop serving and announcing content or an IPNS name to strangers; also takes the rules of a denylist',
     examples: ['potluck deny add bafy…/copied.pdf', "potluck deny add '!/ipfs/bafy…'"],
     action: onPeer(async ({ peer, output, signal }, refs) => {
-      await report(output, await peer.deny.add(refs, { signal }), 'serve it')
+      await report(output, await peer.deny.add(refs, { ...cwdForAny(refs), signal }), 'serve it')
     }),
   })
 
@@ -26,7 +27,7 @@ export const registerDeny: Register = (parent) => {
     summary: 'remove rules, or lists by their names',
     examples: ['potluck deny rm bafy…', 'potluck deny rm badbits.deny'],
     action: onPeer(async ({ peer, output, signal }, refs) => {
-      await report(output, await peer.deny.remove(refs, { signal }), 'apply it')
+      await report(output, await peer.deny.remove(refs, { ...cwdForAny(refs), signal }), 'apply it')
     }),
   })
 
@@ -56,13 +57,36 @@ export const registerDeny: Register = (parent) => {
   })
 }
 
+function cwdForAny(refs: readonly string[]): { cwd?: string } {
+  return refs.map(cwdFor).find(({ cwd }) => cwd !== undefined) ?? {}
+}
+
 async function report(output: Output, change: DenyChange, whatOthersMayDo: string): Promise<void> {
   await output.result(change, change.entries.map(lineOf).join('\n'))
+  for (const stopped of change.stopped ?? []) output.say(stoppedLine(stopped))
+  if (change.stopped?.length === 0) output.say('nothing of it is served here now; the rule applies from now on')
   for (const note of change.notes) output.say(oneLine(note))
   sayUnconfirmed(output, change, whatOthersMayDo)
 }
 
-function lineOf({ ref, rule, cid, rules = 0 }: DenyEntry): string {
+const stoppedTexts: Record<Stopped['kind'], string> = {
+  link: 'in the link to',
+  publication: 'in the publication of',
+  pin: 'in the pin',
+  unpinned: 'as the unpinned content',
+  name: 'under the name',
+  follow: 'in the followed name',
+}
+
+function stoppedLine({ kind, ref }: Stopped): string {
+  return oneLine(`stopped serving it ${stoppedTexts[kind]} ${ref}`)
+}
+
+function lineOf(entry: DenyEntry): string {
+  return entry.local ? `${ruleLineOf(entry)}  (only on this machine)` : ruleLineOf(entry)
+}
+
+function ruleLineOf({ ref, rule, cid, rules = 0 }: DenyEntry): string {
   if (rule === undefined) return `${oneLine(ref)}  ${counted(rules, 'rule')}`
-  return ref === rule || ref === cid ? rule : `${rule}  ${oneLine(ref)}`
+  return ref === rule || ref === cid ? oneLine(rule) : `${oneLine(rule)}  ${oneLine(ref)}`
 }

@@ -9,6 +9,7 @@ const statuses = {
   BadDigest: 400,
   BucketAlreadyOwnedByYou: 409,
   BucketNotEmpty: 409,
+  ContentDenied: 410,
   EntityTooLarge: 400,
   EntityTooSmall: 400,
   IncompleteBody: 400,
@@ -75,6 +76,7 @@ export const noSuchKey = (headers?: Record<string, string>): S3Error =>
 const translations: Record<string, S3ErrorCode> = {
   BUCKET_STATE: 'InvalidBucketState',
   CALLS_FULL: 'SlowDown',
+  CONTENT_DENIED: 'ContentDenied',
   LOCK_INVALID: 'InvalidArgument',
   FOLDER_UNKNOWN: 'NoSuchBucket',
   FOLDER_EXISTS: 'BucketAlreadyOwnedByYou',

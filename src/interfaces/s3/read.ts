@@ -25,12 +25,14 @@ import { notImplemented, S3Error } from './errors.ts'
 import { expiryHeader } from './lifecycle.ts'
 import { lockHeaders } from './locks.ts'
 import { headerValueOf, pageSize, partNumberOf, type S3Request, wholeNumber } from './request.ts'
+import { requireServed, whileServed } from './takedowns.ts'
 import { requestedObject } from './versions.ts'
 
 export async function getObject(call: S3Call): Promise<Reply> {
   const { request, served, signal } = call
   const [object, bucket] = await requestedObject(call)
   const { folder } = bucket
+  const check = await requireServed(call, bucket, object)
 
   const attributes = attributesOf(object)
   const validators = { etag: etagOf(attributes), ...versionHeaders(object) }
@@ -66,7 +68,9 @@ export async function getObject(call: S3Call): Promise<Reply> {
 
   const reply = { status: isPartial ? 206 : 200, headers }
   if (request.method === 'HEAD' || length === 0) return reply
-  return { ...reply, content: served.read(folder, object.cid, { signal, offset, length, isPassing: 'rehashed' }) }
+
+  const pieces = served.read(folder, object.cid, { signal, offset, length, isPassing: 'rehashed' })
+  return { ...reply, content: check ? whileServed(pieces, check) : pieces }
 }
 
 /** The Range header, unless If-Range shows that the client has another version. It then gets the whole object. */

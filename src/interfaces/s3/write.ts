@@ -27,6 +27,7 @@ import { checksumHeaders } from './read.ts'
 import { callIdOf, earlierResult } from './repeats.ts'
 import { parseObjectPath, parseQuery, type S3Request, splitOnce } from './request.ts'
 import { requestedTags } from './tags.ts'
+import { requireServed } from './takedowns.ts'
 import { findObject } from './versions.ts'
 
 export async function putObject(call: S3Call): Promise<Reply> {
@@ -132,6 +133,7 @@ export async function copySource(call: S3Call): Promise<{ bucket: Bucket; object
 
   const bucket = await call.bucket('read', name)
   const object = await findObject(bucket, key, versionId)
+  await requireServed(call, bucket, object)
   const etag = etagOf(attributesOf(object))
   if (!isModified(request.headers, 'x-amz-copy-source-', etag, object.writtenMs)) throw preconditionFailed()
 

@@ -15,7 +15,7 @@ import type { Dht } from '../../core/ports.ts'
 import { counted } from '../../core/units.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 
-export type NameDht = Pick<Dht, 'size' | 'putValue' | 'getValues' | 'watch'>
+export type NameDht = Pick<Dht, 'size' | 'putValue' | 'getValues' | 'refuseValues' | 'watch'>
 
 /** Supplies a name's record for each put. */
 export interface Renewal {

@@ -29,6 +29,7 @@ import { forwardAnswers, forwardRequests } from './forward-messages.ts'
 import { covers, mayRead, onlyOverS3, refused, requireUse } from './grants.ts'
 import { ingestIntoStore, ingestSmallInMemory } from './ingest.ts'
 import type { Buckets, Ingested, Use } from './objects.ts'
+import { requireServedFile } from './served-file.ts'
 import { UploadHosts, type UploadHostsDeps } from './upload-hosts.ts'
 
 export interface ServedFoldersDeps extends UploadHostsDeps {
@@ -248,6 +249,11 @@ export class ServedFolders {
   /** Like `ingest`, but small content stays in memory as `block`. Storing it with the change saves a transaction. */
   ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
     return ingestSmallInMemory(content, (large) => this.ingest(folder, large, options))
+  }
+
+  /** For a file that a stranger reads. See `requireServedFile`. */
+  requireServed(folder: OpenFolder, file: { key: string; cid: CID }, options: Abortable): Promise<() => void> {
+    return requireServedFile(this.#deps.reading, folder, file, options)
   }
 
   /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */

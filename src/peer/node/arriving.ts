@@ -11,6 +11,7 @@ import { locallyDefined, withdrawFolders, withdrawnFolders } from '../../folders
 import type { Change } from '../home/change.ts'
 import { NodeError } from '../home/errors.ts'
 import { clusterTables } from '../home/tables.ts'
+import { keepOwnRules, ownRulesDue } from './deny/own-rules.ts'
 import { denyPrefix } from './deny/record.ts'
 
 type Tables = Pick<Store, 'table'>
@@ -22,10 +23,14 @@ const dueRow = 'due'
  * Written as part of joining another cluster, so that `prepareArrival` runs when the peer next goes online. Only the
  * row's presence matters; its value is the byte 1 in base64.
  */
-export const arrivalDue: Change['tables'] = { [arrivalTable]: [[dueRow, 'AQ==']] }
+export const arrivalDue: Change['tables'] = { [arrivalTable]: [[dueRow, 'AQ==']], ...ownRulesDue }
 
-/** Withdraws folder definitions, publications, IPNS keys and takedowns after a join. Call it before the records are opened. */
-export async function prepareArrival(store: Tables): Promise<void> {
+/**
+ * Withdraws folder definitions, publications and IPNS keys after a join. After a leave too, it makes the takedowns this
+ * machine's own. Call it before the records are opened.
+ */
+export async function prepareArrival(store: Pick<Store, 'table' | 'pins'>): Promise<void> {
+  await keepOwnRules(store)
   if (!store.table(arrivalTable).get(dueRow)) return
 
   const records = store.table(clusterTables.records)

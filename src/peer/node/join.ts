@@ -29,6 +29,7 @@ import { clusterTables } from '../home/tables.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
 import { issuerOf, type Redeemed, redeem, refused } from './access/redeem.ts'
 import { arrivalDue, requireNoIpnsKeys } from './arriving.ts'
+import { ownRulesDue } from './deny/own-rules.ts'
 import { departed, notDeparted } from './departure.ts'
 import { expectedByInvite, expectedRow } from './expected-members.ts'
 import { withFormerRights } from './former-rights.ts'
@@ -336,7 +337,7 @@ export async function planLeave(home: Home): Promise<Change> {
 
   return {
     files: { 'config.json': settingsText(settings), 'cluster.key': null },
-    tables: { ...cleared, ...departed },
+    tables: { ...cleared, ...departed, ...ownRulesDue },
   }
 }
 

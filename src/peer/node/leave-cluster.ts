@@ -12,7 +12,7 @@ import { NodeError } from '../home/errors.ts'
 import type { Components } from './assemble.ts'
 import { machinePrefix } from './machines.ts'
 
-type LeavingDeps = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault' | 'records'>
+type LeavingDeps = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault' | 'records' | 'takedowns'>
 /** The readable records and pins, or the vault. */
 type RecordsAndPins = Pick<Components, 'records' | 'pins'>
 
@@ -41,6 +41,8 @@ export async function leaveCluster(
 
   const mustHandOff = !wasHandedOff && others.length > 0
   if (mustHandOff) await prepare?.(signal)
+  // This machine keeps the rules, but has followed them so far only if it needed them.
+  if (mustHandOff) await cluster.takedowns.ready({ signal })
   await members.beginLeave()
 
   let needsHandoff = true

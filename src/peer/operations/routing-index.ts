@@ -20,6 +20,12 @@ export function routingIndex(
   const bounded = <T>(options: Abortable, what: string, work: (signal: AbortSignal) => Promise<T>) =>
     operations.run(options, (signal) => withDeadline(clock, operationTimes.routingMs, what, work, { signal }))
 
+  const requireServed = async (name: PeerId, signal: AbortSignal): Promise<void> => {
+    const { takedowns } = needOnline().components
+    await takedowns.ready({ signal })
+    takedowns.guard.requireName(name)
+  }
+
   return {
     providers: (cid, { hubs = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
@@ -33,6 +39,8 @@ export function routingIndex(
 
     ipns: (name, options = {}) =>
       bounded(options, 'looking for the name', async (signal) => {
+        await requireServed(name, signal)
+
         try {
           return await needOnline().components.ipns.resolve(name, { signal })
         } catch (error) {
@@ -42,9 +50,10 @@ export function routingIndex(
       }),
 
     publishIpns: (name, record, options = {}) =>
-      bounded(options, 'publishing the name', (signal) =>
-        needOnline().components.ipns.republish(name, record, { signal }),
-      ),
+      bounded(options, 'publishing the name', async (signal) => {
+        await requireServed(name, signal)
+        await needOnline().components.ipns.republish(name, record, { signal })
+      }),
 
     tokens: () => needOnline().host.hubTokens(),
     servedAt: (port) => {

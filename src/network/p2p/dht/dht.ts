@@ -86,6 +86,7 @@ export class Libp2pDht implements Dht {
   #lastRead: { key: Uint8Array; servers: PeerInfo[]; untilMs: number } | undefined
   /** Monotonic time after which no lookup waits for the first server. */
   #joinUntilMs: number | undefined
+  #isRefused = (_key: Uint8Array): boolean => false
 
   readonly watch: ServerWatch = {
     onChange: (listen) => {
@@ -239,7 +240,14 @@ export class Libp2pDht implements Dht {
     return merge(...this.#networks.map(namedIn))
   }
 
+  refuseValues(isRefused: (key: Uint8Array) => boolean): void {
+    this.#isRefused = isRefused
+    this.#values.datastore.refuseValues(isRefused)
+  }
+
   async putValue(key: Uint8Array, value: Uint8Array, options: Parameters<Dht['putValue']>[2] = {}): Promise<number> {
+    if (this.#isRefused(key)) return 0
+
     const entry = { key, value }
     const { sparesNewer } = options
 
@@ -270,6 +278,8 @@ export class Libp2pDht implements Dht {
     const requests = servers.map((server) => requestValue(this.#values, server, this.#networksOf(server), key, options))
     const answers = (await Promise.all(requests)).flat()
     const values = [...storedValues, ...answers.map(({ value }) => value)].filter((value) => value !== undefined)
+
+    if (this.#isRefused(key)) return values
 
     // The caller need not wait for this, and may change the list that it gets.
     void updateServers(this.#values, key, { values, answers }).catch(logged(this.#log, 'update servers of the DHT'))

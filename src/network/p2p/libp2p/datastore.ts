@@ -9,6 +9,7 @@ import { NotFoundError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { BaseDatastore } from 'datastore-core'
 import { Key, type KeyQuery, type Pair, type Query } from 'interface-datastore'
+import { base32 } from 'multiformats/bases/base32'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -65,6 +66,7 @@ export class TableDatastore extends BaseDatastore {
   /** Keys of values kept for the DHT, those stored longest ago first. */
   readonly #values = new Lru<string, true>(networkLimits.dhtValuesMax)
   readonly #providerRecords: ProviderRecordQuota
+  #isRefusedValue: ((key: Uint8Array) => boolean) | undefined
   #isClosed = false
 
   private constructor(deps: DatastoreDeps) {
@@ -88,8 +90,19 @@ export class TableDatastore extends BaseDatastore {
     return datastore
   }
 
+  /** As `Dht.refuseValues`. */
+  refuseValues(isRefused: (key: Uint8Array) => boolean): void {
+    this.#isRefusedValue = isRefused
+
+    for (const [name] of [...this.#values].filter(([name]) => this.#isRefused(name))) {
+      this.#values.delete(name)
+      this.#queueWrite(name, undefined)
+    }
+  }
+
   override async put(key: Key, value: Uint8Array): Promise<Key> {
     const name = key.toString()
+    if (this.#isRefused(name)) throw new Error('this peer does not store the value of this key')
     if (value.byteLength > networkLimits.datastoreValueBytesMax)
       throw new Error(
         `a value of ${value.byteLength} bytes is over the limit of ${networkLimits.datastoreValueBytesMax}`,
@@ -109,7 +122,7 @@ export class TableDatastore extends BaseDatastore {
 
   override async get(key: Key): Promise<Uint8Array> {
     const value = this.#valueOf(key.toString())
-    if (!value) throw new NotFoundError(`${key} is not in the datastore`)
+    if (!value || this.#isRefused(key.toString())) throw new NotFoundError(`${key} is not in the datastore`)
     return value
   }
 
@@ -219,6 +232,11 @@ export class TableDatastore extends BaseDatastore {
     if (this.#pendingWrites.has(name)) return this.#pendingWrites.get(name)
     if (this.#batchBeingWritten.has(name)) return this.#batchBeingWritten.get(name)
     return this.#table.get(name)
+  }
+
+  #isRefused(name: string): boolean {
+    if (!this.#isRefusedValue || !isDhtValueKey(name)) return false
+    return this.#isRefusedValue(base32.baseDecode(name.slice(name.lastIndexOf('/') + 1)))
   }
 
   #isStored(name: string): boolean {

@@ -40,6 +40,8 @@ export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
     write: (onReplacing: SetOptions['onReplacing']) => Promise<NameInfo>,
   ): Promise<NameInfo>
   publishWithKey(key: string, ref: string, options: PublishOptions): Promise<Publication & { name: PeerId }>
+  /** Applies takedowns to a name's next value. */
+  beforePublish(name: PeerId, value: string, options: { signal: AbortSignal }): Promise<void>
   /** True if the peer runs in the open network. */
   isOpen: () => boolean
   /** Throws NO_PEER while the peer is offline. */
@@ -55,7 +57,13 @@ export function peerNames(deps: NamesDeps): PeerNames {
   return { ...ipnsMethods(deps), ...clusterNameMethods(deps) }
 }
 
-function ipnsMethods({ operations, publishWithKey, needOnline, isOpen }: NamesDeps): Pick<PeerNames, IpnsMethod> {
+function ipnsMethods({
+  operations,
+  publishWithKey,
+  beforePublish,
+  needOnline,
+  isOpen,
+}: NamesDeps): Pick<PeerNames, IpnsMethod> {
   return {
     publish: (ref, { key = 'self', lifetimeMs, ttlMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -68,6 +76,7 @@ function ipnsMethods({ operations, publishWithKey, needOnline, isOpen }: NamesDe
         }
 
         const value = await publishable(ref, resolversOf(components), members.self, { signal })
+        if (components.isAlone) await beforePublish(members.self, value, { signal })
         const { record, servers } = await ipns.publish(value, { lifetimeMs, ttlMs, signal })
         await shareOwnValue(components, { signal })
         return { ...ipnsInfo(members.self, record), servers, network: isOpen() ? 'open' : 'private' }

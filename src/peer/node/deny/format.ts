@@ -1,16 +1,19 @@
 // Parses IPFS's compact denylist format: https://specs.ipfs.tech/compact-denylist-format/
 // It also takes what only Kubo's reader does: `+` and `-` for `!`, `/ipld/`, and a path without a root. No I/O.
+import { hash } from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'
 import type { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { textOf } from '../../../base/bytes.ts'
-import { percentDecoded } from '../../../base/name-bytes.ts'
+import { percentDecoded, percentEncoded } from '../../../base/name-bytes.ts'
 import { encodingOf } from '../../../base/text-file.ts'
 import { parseCidInAnyBase } from '../../../core/any-base-cid.ts'
 import { digestOf, sha256Code } from '../../../core/block.ts'
 import { NodeError } from '../../home/errors.ts'
 import { denyLimits } from './limits.ts'
 import { anyRoot, rootOfCid, rootOfName } from './roots.ts'
+
+const sha1Code = 0x11
 
 interface HashRule {
   kind: 'hash'
@@ -24,6 +27,8 @@ interface PathRule {
   root: string
   cid?: CID
   path: string
+  /** Kubo reads a plus sign as a space, and the specification does not. Set if that makes a difference. */
+  kuboPath?: string
   isPrefix: boolean
 }
 
@@ -52,22 +57,34 @@ export function parseRule(text: string): Rule | undefined {
   }
 }
 
+/** The rule for exactly this path. `root` is `/ipfs/CID` or `/ipns/NAME`. */
+export function ruleFor(root: string, names: readonly string[]): string {
+  // A name that ends with a star is no prefix.
+  return [root, ...names.map((name) => percentEncoded(name).replaceAll('*', '%2A'))].join('/')
+}
+
 function parseDoubleHash(text: string): HashRule | undefined {
   if (/^[\da-f]{64}$/i.test(text))
     return { kind: 'hash', hashCode: sha256Code, digest: Buffer.from(text, 'hex').toString('latin1') }
   if (text.length > denyLimits.rootCharactersMax) return undefined
 
   const { code, digest } = Digest.decode(base58btc.baseDecode(text))
-  const canCompute = digest.length > 0 && digestOf(code, new Uint8Array())?.length === digest.length
+  const canCompute = digest.length > 0 && doubleHashOf(code, '')?.length === digest.length
   return canCompute ? { kind: 'hash', hashCode: code, digest: textOf(digest) } : undefined
+}
+
+/** Undefined for an unknown function. SHA-1 is too weak for blocks, but a collision here could only deny more. */
+export function doubleHashOf(code: number, text: string): Uint8Array | undefined {
+  return code === sha1Code ? hash('sha1', text, 'buffer') : digestOf(code, Buffer.from(text))
 }
 
 function parsePath(item: string): PathRule | undefined {
   const isPrefix = item.endsWith('*')
   const [, namespace = '', name = '', ...names] = (isPrefix ? item.slice(0, -1) : item).split('/')
   const ruleAt = (root: string, below: string[]): PathRule => {
-    const path = below.filter(Boolean).map(percentDecoded).join('/')
-    return { kind: 'path', root, path, isPrefix }
+    const encoded = below.filter(Boolean).join('/')
+    const kuboPath = encoded.includes('+') && { kuboPath: percentDecoded(encoded.replaceAll('+', ' ')) }
+    return { kind: 'path', root, path: percentDecoded(encoded), ...kuboPath, isPrefix }
   }
   if (name.length > denyLimits.rootCharactersMax) return undefined
 

@@ -7,7 +7,8 @@ import type { Ref } from '../../../core/ref.ts'
 import { keyOfNode } from '../../../core/walk.ts'
 import { NodeError } from '../../home/errors.ts'
 import { denyLimits } from './limits.ts'
-import { type ContentPath, type PathRoot, rootOfCid, rootOfName } from './roots.ts'
+import { type GivenRef, pathsOfRef } from './places.ts'
+import { type ContentPath, type PathRoot, pathBelow, rootOfCid, rootOfName } from './roots.ts'
 import type { DenyRules } from './rules.ts'
 import { Survey, type SurveyDeps } from './survey.ts'
 import type { WithheldBlocks } from './withheld.ts'
@@ -63,6 +64,21 @@ export class DenyGuard {
     const asked = { root, path: pathOf(names) }
     this.requirePaths([{ root, path: '' }, asked])
     return [asked]
+  }
+
+  /** For a path below what was given out by a folder, name, label or IPNS name. Returns what `requireTree` needs. */
+  requireGiven(given: GivenRef, names: readonly string[] = []): ContentPath[] {
+    const { rules } = this.#deps
+    if (rules.isEmpty) return []
+
+    const paths = pathsOfRef(given).map((path) => names.filter(Boolean).reduce(pathBelow, path))
+    this.requirePaths(
+      paths.flatMap(({ root, path }) => [
+        { root, path: '' },
+        { root, path },
+      ]),
+    )
+    return paths.filter(({ root }) => rules.mayMatchBelow(root))
   }
 
   /** Before the path is resolved, so that denied content is not fetched. Returns what `requireTree` needs. */

@@ -12,6 +12,8 @@ export const denyLimits = {
   listBytesMax: 512 * MiB,
   /** The REFs of one call. Each is a record that every member must confirm. */
   refsMax: 500,
+  /** What the report of `deny add` names. Finding each takes a walk. */
+  stoppedMax: 100,
   /** A small DAG can have any number of paths. Beyond this many below one root, a survey checks only its blocks. */
   pathsMax: 4_000_000,
   /** Cached verdicts on blocks. */
@@ -27,4 +29,6 @@ export const denyTimes = {
   applyingMs: 120_000,
   /** How long such a member keeps a question open. It is below `confirmationMs`. */
   answerMs: 1_500,
+  /** Stored IPNS records are refused at once, but deleted only this often, since all of them must be checked. */
+  dropNamesMs: 1_000,
 }

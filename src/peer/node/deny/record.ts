@@ -1,9 +1,10 @@
-// The replicated record of one entry: a single rule, or a whole list whose text is stored as content.
+// The replicated record of one entry: a single rule, a place (places.ts), or a whole list whose text is stored as
+// content. A member on 0.8.0 cannot read a place, and ignores it.
 import type { Found } from '../../../content/records/types.ts'
 import { sha256Text } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Rights } from '../../../core/rights.ts'
-import { cid, count, maps, message, row, type TypeOf, text } from '../../../core/shapes.ts'
+import { cid, count, list, maps, maybe, message, row, type TypeOf, text } from '../../../core/shapes.ts'
 import { lastDateMs } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRule } from './format.ts'
@@ -15,6 +16,12 @@ const entry = maps('entry', 'kind', {
   // Percent-encoding makes a path up to nine times as long.
   rule: { rule: text('rule', 9 * limits.refCharactersMax), ref: text('REF', limits.refCharactersMax) },
   list: { name: text('name', limits.refCharactersMax), cid: cid('CID'), rules: count('number of rules') },
+  place: {
+    source: text('name', limits.refCharactersMax),
+    folderIds: maybe(list('list of IDs', text('folder ID', limits.refCharactersMax), limits.recordSiblingsHeldMax)),
+    names: list('path', text('name', limits.refCharactersMax), limits.pathDepthMax),
+    ref: text('REF', limits.refCharactersMax),
+  },
 })
 export type Entry = TypeOf<typeof entry>
 
@@ -28,6 +35,7 @@ export const entryRows = message(datedEntry, { refuse })
 /** What follows `denyPrefix` in the key. A rule shares it with its exception, which therefore replaces it. */
 export function idOf(entry: Entry): string | undefined {
   if (entry.kind === 'list') return `list-${sha256Text(entry.name, 'hex')}`
+  if (entry.kind === 'place') return `place-${sha256Text(JSON.stringify([entry.source, ...entry.names]), 'hex')}`
 
   const rule = parseRule(entry.rule)
   return rule && `rule-${Buffer.from(keyOfRule(rule), 'latin1').toString('hex')}`

@@ -1,9 +1,9 @@
 // The rules of one denylist, indexed by their hashes: a lookup costs the same with half a million, and the text is not
-// kept. The last rule that matches decides. Pure.
+// kept. The last rule that matches decides, and one that denies a directory matches the paths below it. Pure.
 import { textOf } from '../../../base/bytes.ts'
-import { digestOf, sha256Code, sha256Text } from '../../../core/block.ts'
+import { sha256Code, sha256Text } from '../../../core/block.ts'
 import { DigestMap } from './digest-map.ts'
-import type { Rule } from './format.ts'
+import { doubleHashOf, type Rule } from './format.ts'
 import { anyRoot, type ContentPath, type PathRoot } from './roots.ts'
 
 export type Verdict = 'denied' | 'excepted'
@@ -28,23 +28,25 @@ export class RuleSet {
   readonly #prefixLengths = new Set<number>()
   readonly #hashCodes = new Set<number>()
   readonly #rootsWithPaths = new Set<number>()
+  /** Walks ask about the entries of one directory after another. */
+  #lastDirectories = new WeakMap<PathRoot, { path: string; denial: number }>()
   #hasPlainRules = false
   #hasRulesForAnyRoot = false
+  #wasAsked = false
   #count = 0
 
   add(rule: Rule): void {
     const position = ++this.#count
     const signed = rule.isException ? -position : position
     this.#positions.set(keyOfRule(rule), signed)
+    if (this.#wasAsked) this.#lastDirectories = new WeakMap()
 
     if (rule.kind === 'hash') {
       this.#hashCodes.add(rule.hashCode)
       return
     }
 
-    // Kubo reads a plus sign as a space, and the specification does not.
-    if (rule.path.includes('+'))
-      this.#positions.set(keyOfRule({ ...rule, path: rule.path.replaceAll('+', ' ') }), signed)
+    if (rule.kuboPath !== undefined) this.#positions.set(keyOfRule({ ...rule, path: rule.kuboPath }), signed)
 
     this.#hasPlainRules = true
     if (rule.isPrefix) this.#prefixLengths.add(rule.path.length)
@@ -53,19 +55,44 @@ export class RuleSet {
   }
 
   verdictOn(asked: ContentPath): Verdict | undefined {
-    let last = 0
-    for (const key of this.#keysOf(asked)) {
-      const position = this.#positions.get(key)
-      if (Math.abs(position) > Math.abs(last)) last = position
-    }
+    const position = this.#lastMatchOf(asked)
+    if (position > 0 || this.#denialAbove(asked) > -position) return 'denied'
 
-    if (last === 0) return undefined
-    return last > 0 ? 'denied' : 'excepted'
+    return position < 0 ? 'excepted' : undefined
   }
 
   /** False if no rule names a path below this root. A double hash may name any. */
   mayMatchBelow(root: PathRoot): boolean {
     return this.#hashCodes.size > 0 || this.#hasRulesForAnyRoot || this.#rootsWithPaths.has(tagOf(root.key))
+  }
+
+  /** Like `mayMatchBelow`, for the rules that name this root openly. */
+  namesPathsBelow(root: PathRoot): boolean {
+    return this.#rootsWithPaths.size > 0 && this.#rootsWithPaths.has(tagOf(root.key))
+  }
+
+  /** The signed position of the last rule for exactly this path, or 0. */
+  #lastMatchOf(asked: ContentPath): number {
+    let last = 0
+    for (const key of this.#keysOf(asked)) {
+      const position = this.#positions.get(key)
+      if (Math.abs(position) > Math.abs(last)) last = position
+    }
+    return last
+  }
+
+  /** The position of the last rule by which a directory above the path is denied, or 0. The root is judged apart. */
+  #denialAbove({ root, path }: ContentPath): number {
+    if (!path.includes('/') || this.#count === 0) return 0
+
+    const directory = { root, path: path.slice(0, path.lastIndexOf('/')) }
+    const known = this.#lastDirectories.get(root)
+    if (known?.path === directory.path) return known.denial
+
+    const denial = Math.max(this.#lastMatchOf(directory), this.#denialAbove(directory))
+    this.#lastDirectories.set(root, { path: directory.path, denial })
+    this.#wasAsked = true
+    return denial
   }
 
   /** The keys of all rules that would match. */
@@ -77,7 +104,7 @@ export class RuleSet {
     for (const code of this.#hashCodes) {
       const modern = path === '' ? root.modern() : `${root.modern()}/${path}`
       if (code === sha256Code) keys.push(sha256Text(modern), sha256Text(`${root.legacy()}/${path}`))
-      else keys.push(textOf(digestOf(code, Buffer.from(modern))!))
+      else keys.push(textOf(doubleHashOf(code, modern)!))
     }
     return keys
   }

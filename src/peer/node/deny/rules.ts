@@ -1,27 +1,23 @@
 // This machine's copy of all entries, and the verdicts that follow from them. It is stored, so that a member that
-// starts alone still has the rules. Single rules decide first, and then the lists in reverse order of their names.
+// starts alone still has the rules. Whatever the cluster or a group of this machine's own rules denies is denied.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { type CountingLog, logged } from '../../../base/failures.ts'
+import { Listeners } from '../../../base/listeners.ts'
 import { Lru } from '../../../base/lru.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import type { Store } from '../../../content/store/open.ts'
-import { Block, codecs, impliedBytes, keyOfBlock } from '../../../core/block.ts'
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import { keyOfNode } from '../../../core/walk.ts'
-import { parseList, parseRule, type Rule } from './format.ts'
+import { parseList } from './format.ts'
 import { denyLimits } from './limits.ts'
+import { entriesTable, groupOf, listRootPrefix } from './own-rules.ts'
 import { type DatedEntry, entryRows } from './record.ts'
-import { type ContentPath, type PathRoot, rootOfCid } from './roots.ts'
+import type { ContentPath, PathRoot } from './roots.ts'
+import { type Decision, type NamedList, RuleGroup, singleRulesIn, verdictOnBlockIn } from './rule-group.ts'
 import { RuleSet, type Verdict } from './rule-set.ts'
-
-/** Begins the names of the garbage collection roots of lists. */
-const listRootPrefix = 'deny/'
-
-/** An empty directory and an empty file of UnixFS. */
-const emptyNodes = ['0a020801', '0a0408021800'].map((hex) => Buffer.from(hex, 'hex'))
 
 interface RulesDeps {
   store: Store
@@ -29,10 +25,8 @@ interface RulesDeps {
   log: CountingLog
 }
 
-interface LoadedList {
-  name: string
+interface LoadedList extends NamedList {
   cid: CID
-  rules: RuleSet
 }
 
 /** Stores a list's blocks, and has `keep` run while they are leased. */
@@ -41,25 +35,30 @@ export type FetchList = (list: { name: string; cid: CID }, keep: () => Promise<v
 export class DenyRules {
   /** Called when a verdict may have changed, or there is something to store or fetch. */
   onChange = (): void => {}
+  /** Emits whenever `onChange` is called. */
+  readonly changes: Listeners<void>
   readonly #deps: RulesDeps
   readonly #table: Table
   readonly #entries = new Map<string, DatedEntry>()
+  readonly #clusterEntries = new Map<string, DatedEntry>()
   readonly #unsavedIds = new Set<string>()
   /** A list's earlier version stays in force until the new one is here. */
   readonly #lists = new Map<string, LoadedList>()
-  /** In the order in which they decide. Undefined after a change. */
-  #sets: { source: string | undefined; rules: RuleSet }[] | undefined
+  /** By `groupOf`. Undefined after a change. */
+  #groups: Map<string, RuleGroup> | undefined
   #blockVerdicts = new Lru<string, Verdict | 'none'>(denyLimits.verdictsMax)
 
   constructor(deps: RulesDeps) {
     this.#deps = deps
-    this.#table = deps.store.table('deny-entries')
+    this.#table = deps.store.table(entriesTable)
+    this.changes = new Listeners(deps.log, 'takedowns')
   }
 
   /** Reads the stored entries and lists. A list that cannot be read is fetched again later. */
   async load(): Promise<void> {
     const { store, log } = this.#deps
     for (const [id, value] of this.#table.range({})) this.#entries.set(id, entryRows.decode(value))
+    for (const [id, dated] of this.#entries) if (groupOf(id) === '') this.#clusterEntries.set(id, dated)
 
     for (const [id, { entry }] of this.#entries) {
       const cid = store.pins.kept(listRootPrefix + id)
@@ -72,8 +71,14 @@ export class DenyRules {
     return this.#entries.size === 0
   }
 
+  /** The entries of the cluster's records. */
   get entries(): ReadonlyMap<string, DatedEntry> {
-    return this.#entries
+    return this.#clusterEntries
+  }
+
+  /** The entries of this machine alone (own-rules.ts). */
+  get ownEntries(): ReadonlyMap<string, DatedEntry> {
+    return new Map(this.#entries.entries().filter(([id]) => groupOf(id) !== ''))
   }
 
   /** Undefined removes the entry. A single rule is in force at once. */
@@ -84,7 +89,8 @@ export class DenyRules {
     if (isSame) return
 
     if (dated) this.#entries.set(id, dated)
-    else for (const map of [this.#entries, this.#lists]) map.delete(id)
+    else for (const map of [this.#entries, this.#clusterEntries, this.#lists]) map.delete(id)
+    if (dated && groupOf(id) === '') this.#clusterEntries.set(id, dated)
 
     this.#unsavedIds.add(id)
     this.#noteChange()
@@ -123,13 +129,18 @@ export class DenyRules {
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
 
-  /** `source` is the name of the list that decides, and undefined for a single rule. */
-  decisionOn(asked: ContentPath): { verdict: Verdict; source: string | undefined } | undefined {
-    for (const { source, rules } of this.#orderedSets()) {
-      const verdict = rules.verdictOn(asked)
-      if (verdict) return { verdict, source }
+  decisionOn(asked: ContentPath): Decision | undefined {
+    const groups = this.#builtGroups()
+    let exception: Decision | undefined
+
+    for (const [name, group] of groups) {
+      const decision = group.decisionOn(asked)
+      if (decision?.verdict === 'denied') return decision
+
+      // An excepted block is served even below a denied one, so another group's exception would lift a cluster's rule.
+      if (name === '' || groups.size === 1) exception = decision
     }
-    return undefined
+    return exception
   }
 
   deniesPath(asked: ContentPath): boolean {
@@ -142,20 +153,28 @@ export class DenyRules {
     const key = keyOfNode(cid)
     let verdict = this.#blockVerdicts.get(key)
     if (!verdict) {
-      const decision = this.decisionOn({ root: rootOfCid(cid), path: '' })
-      verdict = decision && !isEmptyContent(cid) ? decision.verdict : 'none'
+      verdict = verdictOnBlockIn(this, cid) ?? 'none'
       this.#blockVerdicts.set(key, verdict)
     }
     return verdict === 'none' ? undefined : verdict
   }
 
+  namesPathsBelow(root: PathRoot): boolean {
+    return this.#builtGroups()
+      .values()
+      .some((group) => group.namesPathsBelow(root))
+  }
+
   mayMatchBelow(root: PathRoot): boolean {
-    return this.#orderedSets().some(({ rules }) => rules.mayMatchBelow(root))
+    return this.#builtGroups()
+      .values()
+      .some((group) => group.mayMatchBelow(root))
   }
 
   /** The CIDs that single rules name. */
   namedCids(): CID[] {
-    return this.#singleRules().flatMap((rule) => (rule.kind === 'path' && rule.cid ? [rule.cid] : []))
+    const entries = Array.from(this.#entries.values(), ({ entry }) => entry)
+    return singleRulesIn(entries).flatMap((rule) => (rule.kind === 'path' && rule.cid ? [rule.cid] : []))
   }
 
   async #loadList(id: string, { name, cid }: { name: string; cid: CID }, options: Abortable): Promise<void> {
@@ -171,37 +190,24 @@ export class DenyRules {
     this.#noteChange()
   }
 
-  /** Oldest first. */
-  #singleRules(): Rule[] {
-    const entries = [...this.#entries.values()].sort((a, b) => a.sinceMs - b.sinceMs)
-    return entries.flatMap(({ entry }) => (entry.kind === 'rule' && parseRule(entry.rule)) || [])
-  }
+  #builtGroups(): Map<string, RuleGroup> {
+    if (this.#groups) return this.#groups
 
-  #orderedSets(): { source: string | undefined; rules: RuleSet }[] {
-    if (this.#sets) return this.#sets
+    const oldestFirst = [...this.#entries].sort(([, a], [, b]) => a.sinceMs - b.sinceMs)
+    this.#groups = new Map()
 
-    const single = new RuleSet()
-    for (const rule of this.#singleRules()) {
-      single.add(rule)
-      // Whoever names a directory means its contents too. A prefix in the format would also match its siblings.
-      if (rule.kind === 'path' && rule.path !== '' && !rule.isPrefix)
-        single.add({ ...rule, path: `${rule.path}/`, isPrefix: true })
+    for (const [name, members] of Map.groupBy(oldestFirst, ([id]) => groupOf(id))) {
+      const entries = members.map(([, { entry }]) => entry)
+      const lists = members.flatMap(([id]) => this.#lists.get(id) ?? [])
+      this.#groups.set(name, new RuleGroup(entries, lists))
     }
-    const lists = [...this.#lists.values()].sort((a, b) => (a.name < b.name ? 1 : -1))
-
-    this.#sets = [{ source: undefined, rules: single }, ...lists.map(({ name, rules }) => ({ source: name, rules }))]
-    return this.#sets
+    return this.#groups
   }
 
   #noteChange(): void {
-    this.#sets = undefined
+    this.#groups = undefined
     this.#blockVerdicts = new Lru(denyLimits.verdictsMax)
     this.onChange()
+    this.changes.emit()
   }
-}
-
-/** Shared lists contain such CIDs by mistake. Like Kubo, we ignore them: they are part of countless sites. */
-export function isEmptyContent(cid: CID): boolean {
-  if (impliedBytes(cid)?.length === 0) return true
-  return emptyNodes.some((bytes) => keyOfBlock(Block.of(codecs.dagPb, bytes).cid) === keyOfBlock(cid))
 }

@@ -1,11 +1,13 @@
 // Assembles the components of a peer that read, name and store content. They reach the network through the peer's
 // state, so they can be built while it is offline.
 import type { PeerIpns, PeerNames } from '../../../api/operations.ts'
+import type { Abortable } from '../../../base/abort.ts'
 import type { RoutingIndex } from '../../../core/routing-index.ts'
 import { peerNames } from '../../ground/names/names.ts'
 import { NamedPins } from '../../ground/pins/replace/named-pins.ts'
 import { PinReplacements } from '../../ground/pins/replace/replacements.ts'
 import { Reading } from '../../ground/reading/reading.ts'
+import { denyInValue } from '../../public/deny/later-versions.ts'
 import { IpnsKeys } from '../../public/ipns/keys.ts'
 import { PublicNames } from '../../public/ipns/public-names.ts'
 import { Dag } from '../dag.ts'
@@ -38,7 +40,9 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
   const routing = routingIndex({ operations, hubPort, clock }, needOnline)
 
   const publicNames = new PublicNames({ follow, needOnline, activity: activities.cluster, clock, random, log })
-  const keys = new IpnsKeys({ operations, reading, needOnline, publicNames, clock, random })
+  const beforePublish = (name: string, value: string, options: Abortable): Promise<void> =>
+    operations.run(options, (signal) => denyInValue({ store: readable, needOnline, clock, log }, name, value, signal))
+  const keys = new IpnsKeys({ beforePublish, operations, reading, needOnline, publicNames, clock, random })
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
   const namedPins = new NamedPins({ store, readable, needOnline, pinning, clock, random, log })
   const names = peerNames({
@@ -47,6 +51,7 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
       setPinnedName({ ports, state, operations, reading, namedPins }, name, value, options),
     releasing: (name, options, write) => namedPins.around(name, options, write),
     publishWithKey: (key, ref, options) => keys.publish(key, ref, options),
+    beforePublish,
     isOpen,
     follow,
     needOnline: () => needOnline().components,

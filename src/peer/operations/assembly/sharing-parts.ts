@@ -6,6 +6,7 @@ import { mountTimes } from '../../mounts/limits.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
 import { peerDeny } from '../../public/deny/deny.ts'
+import { followNamesOf } from '../../public/deny/name-versions.ts'
 import { NameFollows } from '../../public/follow/name-follows.ts'
 import type { PublicNames } from '../../public/ipns/public-names.ts'
 import { Publishing } from '../../public/publishing/publishing.ts'
@@ -103,7 +104,38 @@ export function assembleSharing(
   const ticketFollows = () => tickets.follows.list()
   const nameFollows = new NameFollows({ ports, state, operations, reading, ticketFollows })
 
-  const deny = peerDeny({ store, operations, reading, needOnline, clock, log })
+  const deny = assembleDeny(base, { reading, lifecycle, gate, nameFollows })
 
   return { opening, links, tickets, nameFollows, publishing, deny }
+}
+
+function assembleDeny(
+  { ports, state, operations }: PeerBase,
+  {
+    reading,
+    lifecycle,
+    gate,
+    nameFollows,
+  }: Pick<SharingDeps, 'reading' | 'lifecycle'> & { gate: SharingGate; nameFollows: NameFollows },
+): Peer['deny'] {
+  const { home, store, readable, environment, clock, log } = ports
+  const { needOnline } = state
+
+  lifecycle.follow((online) => followNamesOf({ store: readable, operations, needOnline, clock, log }, online))
+
+  return peerDeny({
+    home,
+    store,
+    readable,
+    environment,
+    operations,
+    reading,
+    gate,
+    folders: () => lifecycle.online?.folders,
+    profile: () => state.config().profile,
+    follows: () => nameFollows.list(),
+    needOnline,
+    clock,
+    log,
+  })
 }

@@ -1,106 +1,135 @@
-// Finds the rules that an argument of `deny add` or `deny rm` means. Content is denied by its CID, so that no other
-// path leads to it. An IPNS or DNS name is denied itself, whatever it points to.
-import type { CID } from 'multiformats/cid'
-import * as commands from '../../../advice/commands.ts'
-import type { Abortable } from '../../../base/abort.ts'
+// Finds the entries that an argument of `deny add` or `deny rm` means. Content is denied by its CIDs, so that no other
+// path leads to it, and a directory that can change by its place too. An IPNS or DNS name is denied itself.
+import { isAbsolute, relative, resolve, sep } from 'node:path'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { percentEncoded } from '../../../base/name-bytes.ts'
-import { advise } from '../../../base/suggestions.ts'
-import { resolvePlace } from '../../../content/files/read/resolve.ts'
-import { isPrivateBlock } from '../../../core/block.ts'
+import { futurePath } from '../../../content/files/system/disk.ts'
+import { isWithin } from '../../../content/files/write/names.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
 import { quoted } from '../../../core/input/text.ts'
 import { limits } from '../../../core/limits.ts'
-import type { Reading, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
-import { parseRule } from '../../node/deny/format.ts'
-import { isEmptyContent } from '../../node/deny/rules.ts'
-import { readNode } from '../../node/deny/survey.ts'
-
-interface ArgumentDeps {
-  reading: Pick<Reading, 'resolve' | 'run'>
-  /** An open peer does not fetch what it is about to deny. */
-  isOpen: boolean
-}
+import { parseRule, ruleFor } from '../../node/deny/format.ts'
+import { placeOf } from '../../node/deny/places.ts'
+import type { Entry } from '../../node/deny/record.ts'
+import { isEmptyContent } from '../../node/deny/rule-group.ts'
+import { meaningOf as meaningAtGate } from '../../sharing/gate/argument.ts'
+import { type Search, type Target, type TargetDeps, targetsOfPath, targetsOfRef } from './targets.ts'
+import { refOfUrlPath } from './url-path.ts'
 
 export interface Meaning {
-  rules: string[]
+  entries: Entry[]
   note?: string
 }
+
+type Options = Search & { cwd: string | undefined }
 
 /** An exception, a double hash or a prefix. */
 const onlyRule = /^!|^\/\/|^\/ip(fs|ns|ld)\/.*\*$/
 
 /** Throws REQUEST_INVALID, and as resolving a REF does. */
-export async function meaningOf(deps: ArgumentDeps, given: string, options: Abortable): Promise<Meaning> {
+export async function meaningOf(deps: TargetDeps, given: string, options: Options): Promise<Meaning> {
   if (given.length > limits.refCharactersMax) throw new NodeError('REQUEST_INVALID', `${quoted(given)} is too long`)
-  if (onlyRule.test(given)) return { rules: [requireRule(given)] }
-  if (given.endsWith('*') && parseCid(given.split('/', 1)[0])) return { rules: [requireRule(`/ipfs/${given}`)] }
+  if (onlyRule.test(given)) return { entries: [ruleEntry(given, given)] }
+  if (given.endsWith('*') && parseCid(given.split('/', 1)[0])) return { entries: [ruleEntry(`/ipfs/${given}`, given)] }
 
-  const [, name, below = ''] = /^(?:\/ipns\/|ipns:\/\/)([^/]+)(.*)$/s.exec(normalizeRef(given)) ?? []
-  if (name === undefined) return await contentMeant(deps, given, options)
+  const ref = refOfUrlPath(given)
+  const [, name, below = ''] = /^\/ipns\/([^/]+)(.*)$/s.exec(normalizeRef(ref)) ?? []
+  if (name === undefined) return await contentMeant(deps, { given, ref }, options)
 
   const names = below.split('/').filter(Boolean)
-  const rule = requireRule(ruleFor(`/ipns/${name}`, names))
+  const entry = ruleEntry(ruleFor(`/ipns/${name}`, names), given)
   if (names.length === 0)
-    return { rules: [rule], note: `${given} is a name; what it points to is still served by its CID` }
+    return { entries: [entry], note: `${given} is a name; what it points to is still served by its CID` }
 
   try {
-    const content = await contentMeant(deps, given, options)
-    return { ...content, rules: [rule, ...content.rules] }
+    const content = await refMeant(deps, { given, ref }, options)
+    return { ...content, entries: [entry, ...content.entries] }
   } catch (error) {
-    options.signal?.throwIfAborted()
+    options.signal.throwIfAborted()
     if (codeOf(error) === 'PATH_NOT_FOUND') throw error
-    return { rules: [rule], note: `only the path ${given} is denied, and not its content: ${sentenceOf(error)}` }
+    return { entries: [entry], note: `only the path ${given} is denied, and not its content: ${sentenceOf(error)}` }
   }
 }
 
-async function contentMeant(deps: ArgumentDeps, given: string, { signal }: Abortable): Promise<Meaning> {
-  const resolved = await deps.reading.resolve(given, { signal, isLasting: true })
-  if (resolved.space || isPrivateBlock(resolved.root))
-    throw new NodeError(
-      'REQUEST_INVALID',
-      advise`${quoted(given)} is in a private folder, whose CIDs a rule would reveal; only a link can show it, and '${commands.linkLs()}' lists those`,
+/** As for `link` and `publish`, the argument may be a path on this machine. */
+async function contentMeant(
+  deps: TargetDeps,
+  { given, ref }: { given: string; ref: string },
+  options: Options,
+): Promise<Meaning> {
+  const { cwd, signal } = options
+  const meaning = await meaningAtGate(deps, ref, { cwd, signal }).catch((error: unknown) => ({
+    kind: 'refused' as const,
+    error,
+  }))
+
+  if (meaning.kind === 'refused') return await formerPathMeant(deps, ref, meaning.error, options)
+  if (meaning.kind === 'ref') {
+    const { folder } = meaning
+    return await refMeant(
+      deps,
+      { given: folder === undefined ? given : meaning.ref, ref: meaning.ref, folder },
+      options,
     )
-
-  try {
-    const { cid, isDirectory } = await targetOf(deps, given, { resolved, signal })
-    if (isEmptyContent(cid))
-      throw new NodeError('REQUEST_INVALID', `${quoted(given)} is empty, and so has the CID of everything else that is`)
-
-    const note = `${given} is a directory, whose files are still served where other content has them, such as a later version of it; to prevent that, deny the files`
-    return { rules: [`/ipfs/${cid}`], ...(isDirectory && { note }) }
-  } catch (error) {
-    if (!['NOT_FOUND', 'NO_PROVIDERS'].includes(codeOf(error) ?? '')) throw error
-
-    const rule = ruleFor(`/ipfs/${resolved.root}`, resolved.path)
-    return { rules: [rule], note: `${given} is not stored here, so its path is denied` }
   }
+
+  const { outgoing } = meaning
+  return meaningOfTargets(outgoing.path, await targetsOfPath(deps, { path: outgoing.path, outgoing }, options))
 }
 
-async function targetOf(
-  { reading, isOpen }: ArgumentDeps,
-  given: string,
-  { resolved, signal }: Abortable & { resolved: Resolved },
-): Promise<{ cid: CID; isDirectory: boolean }> {
-  const offline = isOpen || resolved.path.length === 0
+/** For a path that has been deleted or ignored since it was given out. Throws `refusal` for any other argument. */
+async function formerPathMeant(deps: TargetDeps, given: string, refusal: unknown, options: Options): Promise<Meaning> {
+  const { cwd } = options
+  const isPath = isAbsolute(given) || (cwd !== undefined && isAbsolute(cwd) && /^\.\.?[\\/]/.test(given))
+  if (!isPath) throw refusal
 
-  return await reading.run(given, 'ls', { resolved, offline, signal }, async (content) => {
-    const { cid } = await resolvePlace(content, resolved, { signal })
-    const node = await readNode(content, cid, { signal })
-    return { cid, isDirectory: node?.isDirectory === true }
+  const path = await futurePath(resolve(cwd ?? sep, given))
+  const open = deps.folders()?.all() ?? []
+  const shared = open.find(({ options }) => options.path && isWithin(path, options.path))?.options
+  if (shared) {
+    const ref = [shared.name, ...relative(shared.path!, path).split(sep)].join('/')
+    return await refMeant(deps, { given: ref, ref, folder: shared.name }, options)
+  }
+
+  const targets = await targetsOfPath(deps, { path, outgoing: undefined }, options)
+  if (targets.length > 0) return meaningOfTargets(path, targets)
+
+  // A name may begin with a slash, as that of the file tree does.
+  return await refMeant(deps, { given, ref: given }, options).catch((error: unknown) => {
+    throw ['REF_NOT_FOUND', 'REF_INVALID'].includes(codeOf(error) ?? '') ? refusal : error
   })
 }
 
-function ruleFor(root: string, names: readonly string[]): string {
-  // A name that ends with a star is no prefix.
-  return [root, ...names.map((name) => percentEncoded(name).replaceAll('*', '%2A'))].join('/')
+async function refMeant(
+  deps: TargetDeps,
+  { given, ...argument }: { given: string; ref: string; folder?: string | undefined },
+  search: Search,
+): Promise<Meaning> {
+  const found = await targetsOfRef(deps, argument, search)
+  const meaning = meaningOfTargets(given, found.targets)
+
+  const place = found.targets.some(({ isDirectory }) => isDirectory) ? placeOf(found.given) : undefined
+  if (place) meaning.entries.push({ kind: 'place', ...place, folderIds: place.folderIds, ref: given })
+  return meaning
 }
 
-function requireRule(text: string): string {
-  if (parseRule(text)) return text
+function meaningOfTargets(given: string, found: readonly Target[]): Meaning {
+  const targets = found.filter(({ root }) => !isEmptyContent(root))
+  if (targets.length === 0)
+    throw new NodeError('REQUEST_INVALID', `${quoted(given)} is empty, and so has the CID of everything else that is`)
+
+  const entries = targets.map(({ root, path }) => ruleEntry(ruleFor(`/ipfs/${root}`, path), given))
+  if (targets.some(({ path }) => path.length > 0))
+    return { entries, note: `${given} is not stored here, so its path is denied` }
+
+  const note = `${given} is a directory, whose files are still served where other content has them; to prevent that, deny the files`
+  return { entries, ...(targets.some(({ isDirectory }) => isDirectory) && { note }) }
+}
+
+function ruleEntry(rule: string, ref: string): Entry {
+  if (parseRule(rule)) return { kind: 'rule', rule, ref }
 
   const forms = '/ipfs/CID/PATH, /ipns/NAME/PATH or //HASH, where a path may end with * and an exception begins with !'
-  throw new NodeError('REQUEST_INVALID', `${quoted(text)} is not a valid rule; the forms are ${forms}`)
+  throw new NodeError('REQUEST_INVALID', `${quoted(rule)} is not a valid rule; the forms are ${forms}`)
 }

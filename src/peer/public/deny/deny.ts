@@ -5,12 +5,10 @@ import * as commands from '../../../advice/commands.ts'
 import type { DenyChange, DenyEntry } from '../../../api/deny.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { useFallback } from '../../../base/failures.ts'
-import type { Log } from '../../../base/log.ts'
-import { chunksOf, eachOf } from '../../../base/parallel.ts'
 import { advise } from '../../../base/suggestions.ts'
+import type { Store } from '../../../content/store/open.ts'
 import {
   acceptPartial,
   type Concluded,
@@ -20,54 +18,73 @@ import {
   requireConclusive,
 } from '../../../core/inconclusive.ts'
 import { quoted } from '../../../core/input/text.ts'
-import type { PeerId } from '../../../core/peer.ts'
-import type { BlockStore } from '../../../core/ports.ts'
-import { requireRight } from '../../../core/rights.ts'
+import { may, requireRight } from '../../../core/rights.ts'
 import { timeOf } from '../../../core/units.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
-import { confirmTakedowns } from '../../node/deny/confirming.ts'
 import { parseRule } from '../../node/deny/format.ts'
 import { denyLimits } from '../../node/deny/limits.ts'
-import { type DatedEntry, denyPrefix, type Entry, entryOf, entryValues, idOf } from '../../node/deny/record.ts'
+import { groupOf } from '../../node/deny/own-rules.ts'
+import { type DatedEntry, denyPrefix, type Entry, entryOf, idOf } from '../../node/deny/record.ts'
 import { rootOfCid } from '../../node/deny/roots.ts'
+import { singleRulesIn } from '../../node/deny/rule-group.ts'
 import { requireRecords } from '../../node/membership.ts'
-import type { Online } from '../../node/online.ts'
+import { refPrefix } from '../../sharing/gate/argument.ts'
 import { meaningOf } from './arguments.ts'
+import { type CommitDeps, commit } from './commit.ts'
+import { listGivenOut } from './given-out.ts'
+import { deniedPathsOf } from './later-versions.ts'
 import { storeList } from './list-import.ts'
+import { type StoppedDeps, whatIsStopped } from './stopped.ts'
+import type { TargetDeps } from './targets.ts'
 
-interface DenyDeps {
-  store: BlockStore
+interface DenyDeps extends CommitDeps, TargetDeps, StoppedDeps {
+  store: Store
   operations: Operations
   reading: Reading
-  needOnline: () => Online
-  clock: Clock
-  log: Log
 }
 
-/** Concurrent writes of one call. They share commits. */
-const writesAtATime = 16
+interface Listed extends DatedEntry {
+  id: string
+}
+
+interface Request {
+  refs: readonly string[]
+  cwd: string | undefined
+  signal: AbortSignal
+}
 
 export function peerDeny(deps: DenyDeps): Peer['deny'] {
   const change = (options: Abortable, work: (signal: AbortSignal) => Promise<DenyChange>): Promise<DenyChange> =>
     deps.operations.run(options, (signal) => {
-      const { ledger, members, isAlone } = requireRecords(deps.needOnline().components)
-      if (!isAlone) requireRight(ledger, members.self, 'deny')
+      requireAdmin(deps)
       return work(signal)
     })
 
   return {
-    add: (given, options = {}) => change(options, (signal) => add(deps, argumentsIn(given), signal)),
-    remove: (given, options = {}) => change(options, (signal) => remove(deps, argumentsIn(given), signal)),
+    add: (given, { cwd, ...options } = {}) =>
+      change(options, (signal) => add(deps, { refs: argumentsIn(given), cwd, signal })),
+    remove: (given, { cwd, ...options } = {}) =>
+      deps.operations.run(options, (signal) => remove(deps, { refs: argumentsIn(given), cwd, signal })),
     import: (source, options = {}) => change(options, (signal) => importList(deps, source, { ...options, signal })),
     list: (options = {}) =>
       deps.operations.stream(options, async function* (signal) {
         const listing = await listEntries(deps, signal)
-        yield* acceptPartial(listing).map(infoOf)
+        yield* [...acceptPartial(listing), ...ownEntries(deps)].map(infoOf)
         requireConclusive(listing)
       }),
   }
+}
+
+function requireAdmin({ needOnline }: DenyDeps): void {
+  const { ledger, members, isAlone } = requireRecords(needOnline().components)
+  if (!isAlone) requireRight(ledger, members.self, 'deny')
+}
+
+function mayChangeCluster({ needOnline }: DenyDeps): boolean {
+  const { ledger, members, isAlone } = needOnline().components
+  return isAlone || may(ledger, members.self, 'deny')
 }
 
 function argumentsIn(given: string | string[]): string[] {
@@ -79,56 +96,78 @@ function argumentsIn(given: string | string[]): string[] {
 }
 
 /** Every argument is understood before the first rule is written. */
-async function add(deps: DenyDeps, refs: readonly string[], signal: AbortSignal): Promise<DenyChange> {
-  const { isAlone } = deps.needOnline().components
+async function add(deps: DenyDeps, { refs, cwd, signal }: Request): Promise<DenyChange> {
+  const givenOut = await listGivenOut(deps, { signal })
   const entries: Entry[] = []
   const notes: string[] = []
 
   for (const ref of refs) {
-    const { rules, note } = await meaningOf({ reading: deps.reading, isOpen: isAlone }, ref, { signal })
-    for (const rule of rules) entries.push({ kind: 'rule', rule, ref })
-    if (note) notes.push(note)
+    const meaning = await meaningOf(deps, ref, { cwd, givenOut, signal })
+    entries.push(...meaning.entries)
+    if (meaning.note) notes.push(meaning.note)
   }
 
-  return await write(deps, entries, { notes, signal })
+  const change = await write(deps, entries, { notes, signal })
+  if (entries.every(isException)) return change
+  return { ...change, stopped: await whatIsStopped(deps, entries, givenOut, { signal }) }
 }
 
-async function remove(deps: DenyDeps, refs: readonly string[], signal: AbortSignal): Promise<DenyChange> {
-  const { isAlone, takedowns } = deps.needOnline().components
+/** A machine that is no admin removes only its own entries. */
+async function remove(deps: DenyDeps, { refs, cwd, signal }: Request): Promise<DenyChange> {
+  const { takedowns } = deps.needOnline().components
+  const own = ownEntries(deps)
+  if (own.length === 0) requireAdmin(deps)
+
   const listing = await listEntries(deps, signal)
-  const entries: DatedEntry[] = []
+  const removable = mayChangeCluster(deps) ? [...acceptPartial(listing), ...own] : own
+  const removed = new Map<string, Listed>()
 
   for (const ref of refs) {
-    let matches = acceptPartial(listing).filter((dated) => namesOf(dated).includes(ref))
+    const matches = await entriesMeant(deps, ref, removable, { cwd, signal })
     if (matches.length === 0) {
-      // The content may have been given in another spelling, or by another REF.
-      const meaning = await meaningOf({ reading: deps.reading, isOpen: isAlone }, ref, { signal }).catch(useFallback)
-      const ids = meaning?.rules.map((rule) => idOf({ kind: 'rule', rule, ref })) ?? []
-      matches = acceptPartial(listing).filter(({ entry }) => ids.includes(idOf(entry)))
-    }
-
-    if (matches.length === 0) {
+      requireAdmin(deps)
       requireConclusive(listing)
       const advice = advise`'${commands.denyLs()}' lists them, and '${commands.denyAdd('!/ipfs/CID')}' makes an exception to a list`
       throw new NodeError('REF_NOT_FOUND', advise`there is no rule or list for ${quoted(ref)}; ${advice}`)
     }
-    entries.push(...matches)
+    for (const match of matches) removed.set(match.id, match)
   }
 
-  const { unconfirmed, notes } = await commit(
-    deps,
-    new Map(entries.map(({ entry }) => [idOf(entry)!, undefined])),
-    signal,
-  )
+  const { unconfirmed, notes } = await commit(deps, new Map(removed.keys().map((id) => [id, undefined])), signal)
 
-  for (const { entry } of entries) {
+  for (const { entry } of removed.values()) {
     const cid = deniedCidOf(entry)
     if (!cid || !takedowns.publicGuard.refuses(cid)) continue
 
     const list = takedowns.rules.decisionOn({ root: rootOfCid(cid), path: '' })?.source
     notes.push(`${cid} is still not served, because of ${list === undefined ? 'another rule' : `the list '${list}'`}`)
   }
-  return { entries: entries.map(infoOf), notes, unconfirmed }
+  return { entries: Array.from(removed.values(), infoOf), notes, unconfirmed }
+}
+
+async function entriesMeant(
+  deps: DenyDeps,
+  ref: string,
+  listed: readonly Listed[],
+  { cwd, signal }: Omit<Request, 'refs'>,
+): Promise<Listed[]> {
+  let matches = listed.filter((candidate) => namesOf(candidate).includes(ref))
+
+  if (matches.length === 0) {
+    // The content may have been given in another spelling, or by another REF.
+    const givenOut = await listGivenOut(deps, { signal })
+    const meaning = await meaningOf(deps, ref, { cwd, givenOut, signal }).catch(useFallback)
+    const ids = meaning?.entries.map(idOf) ?? []
+    const refs = meaning?.entries.map((entry) => entry.kind !== 'list' && entry.ref) ?? []
+    matches = listed.filter(
+      ({ entry }) => ids.includes(idOf(entry)) || (entry.kind !== 'list' && refs.includes(entry.ref)),
+    )
+  }
+
+  // The rules for the versions of a changing path end with it.
+  const changing = matches.filter(({ entry }) => deniedPathsOf(entry)).map((match) => infoOf(match).ref)
+  const versions = listed.filter(({ entry }) => entry.kind === 'rule' && changing.includes(entry.ref))
+  return [...matches, ...versions]
 }
 
 async function importList(
@@ -174,59 +213,43 @@ async function write(
   { notes, signal }: { notes: string[]; signal: AbortSignal },
 ): Promise<DenyChange> {
   const byId = new Map(entries.map((entry) => [idOf(entry)!, entry]))
-  const values = new Map(Array.from(byId, ([id, entry]) => [id, entryValues.encode(entry)]))
-  const committed = await commit(deps, values, signal)
 
+  // The cluster's exceptions do not reach a machine's own rules, but one that is added here is meant for those too.
+  const ownGroups = new Set(ownEntries(deps).map(({ id }) => groupOf(id)))
+  const changes = new Map<string, Entry | undefined>(byId)
+  for (const [id, entry] of byId) if (isException(entry)) for (const group of ownGroups) changes.set(group + id, entry)
+
+  const committed = await commit(deps, changes, signal)
   const sinceMs = deps.clock.nowMs()
-  const infos = Array.from(byId.values(), (entry) => infoOf({ entry, sinceMs }))
+  const infos = Array.from(byId, ([id, entry]) => infoOf({ id, entry, sinceMs }))
   return { entries: infos, notes: [...notes, ...committed.notes], unconfirmed: committed.unconfirmed }
 }
 
-/** Stores or removes the records on every member, and waits until the change is in force there. */
-async function commit(
-  { needOnline, clock, log }: DenyDeps,
-  values: ReadonlyMap<string, Uint8Array | undefined>,
-  signal: AbortSignal,
-): Promise<Pick<DenyChange, 'unconfirmed' | 'notes'>> {
-  const { components, takedownCalls: calls } = needOnline()
-  const { records, takedowns, circles, isAlone } = components
-  const unconfirmed = new Set<PeerId>()
-  const notes: string[] = []
-
-  await eachOf(values, writesAtATime, async ([id, value]) => {
-    const key = denyPrefix + id
-    const { context } = acceptPartial(await records.get(key, { signal }))
-    for (const peer of await records.writeEverywhere(key, value, { context, signal })) unconfirmed.add(peer)
-  })
-
-  const keys = Array.from(values.keys(), (id) => denyPrefix + id)
-  const applying = takedowns.apply(keys, { signal }).catch((error: unknown) => {
-    signal.throwIfAborted()
-    notes.push(`this machine could not apply all rules, and keeps trying: ${sentenceOf(error)}`)
-  })
-  const confirming = async (): Promise<void> => {
-    const { membership } = circles.readable
-    for (const ids of isAlone ? [] : chunksOf(values.keys(), denyLimits.refsMax))
-      for (const peer of await confirmTakedowns({ calls, membership, clock, log }, ids, { signal }))
-        unconfirmed.add(peer)
-  }
-
-  await Promise.all([applying, confirming()])
-  return { unconfirmed: [...unconfirmed], notes }
+function isException(entry: Entry): boolean {
+  return singleRulesIn([entry]).some((rule) => rule.isException)
 }
 
-/** Oldest first. */
-async function listEntries({ needOnline }: DenyDeps, signal: AbortSignal): Promise<Concluded<DatedEntry[]>> {
+/** The cluster's, oldest first. */
+async function listEntries({ needOnline }: DenyDeps, signal: AbortSignal): Promise<Concluded<Listed[]>> {
   const { records, ledger } = requireRecords(needOnline().components)
   const pages = await Array.fromAsync(pagesBelow(records, denyPrefix, { signal }), (page) =>
     mapRead(page, ({ entries }) => entries.flatMap((found) => entryOf(found, ledger) ?? [])),
   )
-  return mapRead(joinReads(pages), (entries) => entries.sort((a, b) => a.sinceMs - b.sinceMs))
+
+  return mapRead(joinReads(pages), (entries) =>
+    entries.map((dated) => ({ ...dated, id: idOf(dated.entry)! })).sort((a, b) => a.sinceMs - b.sinceMs),
+  )
+}
+
+/** Oldest first. */
+function ownEntries({ needOnline }: DenyDeps): Listed[] {
+  const { ownEntries } = needOnline().components.takedowns.rules
+  return Array.from(ownEntries, ([id, dated]) => ({ ...dated, id })).sort((a, b) => a.sinceMs - b.sinceMs)
 }
 
 /** The texts by which `deny ls` shows an entry. */
-function namesOf(dated: DatedEntry): (string | undefined)[] {
-  const { ref, rule, cid } = infoOf(dated)
+function namesOf(listed: Listed): (string | undefined)[] {
+  const { ref, rule, cid } = infoOf(listed)
   return [ref, rule, cid]
 }
 
@@ -235,10 +258,12 @@ function deniedCidOf(entry: Entry) {
   return rule?.kind === 'path' && rule.path === '' && !rule.isException ? rule.cid : undefined
 }
 
-function infoOf({ entry, sinceMs }: DatedEntry): DenyEntry {
-  const since = timeOf(sinceMs)
-  if (entry.kind === 'list') return { ref: entry.name, cid: entry.cid.toString(), rules: entry.rules, since }
+function infoOf({ id, entry, sinceMs }: Listed): DenyEntry {
+  const common = { since: timeOf(sinceMs), ...(groupOf(id) !== '' && { local: true }) }
+  if (entry.kind === 'list') return { ref: entry.name, cid: entry.cid.toString(), rules: entry.rules, ...common }
+  if (entry.kind === 'place')
+    return { ref: entry.ref, rule: refPrefix + [entry.source, ...entry.names].join('/'), ...common }
 
   const cid = deniedCidOf(entry)
-  return { ref: entry.ref, rule: entry.rule, ...(cid && { cid: cid.toString() }), since }
+  return { ref: entry.ref, rule: entry.rule, ...(cid && { cid: cid.toString() }), ...common }
 }

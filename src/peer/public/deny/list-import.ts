@@ -47,11 +47,11 @@ export async function storeList(
   }
 
   const skipped =
-    firstInvalid && `left out ${counted(invalid, 'invalid line')}, beginning with ${describe(firstInvalid)}`
+    firstInvalid && `left out ${counted(invalid, 'invalid line')}, beginning with ${describeLine(firstInvalid)}`
   return { cid, rules, skipped }
 }
 
-function describe({ number, text }: ListLine): string {
+export function describeLine({ number, text }: ListLine): string {
   return `line ${number}: ${quoted(text.replace(/\p{Cc}/gu, '\ufffd'))}`
 }
 
@@ -61,7 +61,7 @@ function notARule(line: ListLine): NodeError {
     : advise`a space in a path must be %20, and ${option('skipInvalid', '--skip-invalid')} leaves such lines out`
   return new NodeError(
     'REQUEST_INVALID',
-    advise`nothing was imported, because there is no rule in ${describe(line)}; ${hint}`,
+    advise`nothing was imported, because there is no rule in ${describeLine(line)}; ${hint}`,
   )
 }
 

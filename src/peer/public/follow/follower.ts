@@ -12,6 +12,7 @@ import { dayMs } from '../../../base/quantities.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { IncompleteError } from '../../../content/files/write/missing.ts'
+import type { SignedName } from '../../../core/ipns-record.ts'
 import type { FetchReport } from '../../../core/ports.ts'
 import { formatRef } from '../../../core/ref.ts'
 import { timeOf } from '../../../core/units.ts'
@@ -19,9 +20,11 @@ import { RoutingError } from '../../../network/routing/errors.ts'
 import { pollBounds } from '../../../network/routing/ipns-watch.ts'
 import type { MatchedRef } from '../../ground/reading/refs.ts'
 import { requireWithin } from '../../ground/reading/size-limit.ts'
+import { throughDnslink } from '../../home/dnslinks.ts'
 import { NodeError } from '../../home/errors.ts'
 import { withBase } from '../../sharing/tickets/follow/followed.ts'
 import { FollowedDirectory, type Updated } from '../../sharing/tickets/follow/from-store.ts'
+import { denyInVersion } from '../deny/later-versions.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import type { KeptVersions } from './kept-versions.ts'
 import { ReserveWatch } from './reserve.ts'
@@ -161,7 +164,9 @@ export class NameFollower extends WakeableWorker {
   async #update(options: Options): Promise<{ adopted: Checked | undefined; isAnswered: boolean }> {
     const { ports, state } = this.#deps
     await using source = new VersionSource(this.#deps, this.follow)
+    await this.#requireAllowed([], options)
     const resolved = await source.resolve(options.signal)
+    await this.#requireAllowed(resolved.ipnsNames ?? [], options)
     const names = resolved.ipnsNames ?? []
     const isAnswered = await source.isAnswered(resolved, options.signal)
     if (isAnswered) this.#checked = timeOf(ports.clock.nowMs())
@@ -186,6 +191,16 @@ export class NameFollower extends WakeableWorker {
 
     if (checked) ports.log.info(`${subjectOf(this.follow)} is now at ${current!.cid}`)
     return { adopted: checked, isAnswered }
+  }
+
+  /** Throws CONTENT_DENIED if the followed path is denied, or one of the names that it leads through. */
+  async #requireAllowed(names: readonly SignedName[], options: Options): Promise<void> {
+    const { reading } = this.#deps
+    const { ref } = this.follow
+    const guard = (await reading.takedowns(options))?.guard
+
+    for (const path of [ref, throughDnslink(ref, reading.dnslinks)]) guard?.requireGiven({ ref: path })
+    for (const { name } of names) guard?.requireName(name)
   }
 
   async #adoptUnlessRefused(source: VersionSource, resolved: MatchedRef, options: Options): Promise<Checked> {
@@ -222,6 +237,12 @@ export class NameFollower extends WakeableWorker {
     const version = await StoredVersion.of(store, cid, options)
     if (!version.has(cid)) throw new NodeError('REF_NOT_FOUND', `a block of ${cid} was lost while it was fetched`)
     requireWithin(before, version.bytes())
+
+    // The name may have been denied during the fetch. Only an open peer serves the version.
+    await this.#requireAllowed(resolved.ipnsNames ?? [], options)
+    const { needOnline } = this.#deps.state
+    if (needOnline().components.isAlone)
+      await denyInVersion({ store, needOnline, clock, log: ports.log }, before, { root: cid, path: [] }, options.signal)
 
     let pinned: PinInfo | undefined
     const commit = async (): Promise<void> => {
@@ -282,6 +303,13 @@ export class NameFollower extends WakeableWorker {
 
   #noteFailure(error: unknown): void {
     const code = codeOf(error) ?? ''
+    if (code === 'CONTENT_DENIED') {
+      // The user has asked for that, so it is no setback.
+      this.standing = this.#withChecked({ state: 'refused', why: `the name is denied; see '${commands.denyLs()}'` })
+      this.#setback = undefined
+      return
+    }
+
     const isRefused = refusalCodes.includes(code)
     const why = isRefused ? `a version was refused: ${sentenceOf(error)}` : sentenceOf(error)
     this.#report({ state: isRefused ? 'refused' : 'waiting', why }, absenceCodes.includes(code) ? 'stranger' : 'local')

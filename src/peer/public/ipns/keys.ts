@@ -42,6 +42,8 @@ import { valuesOfRef } from './ref-values.ts'
 import { deleteFromTrash, moveToTrash, removedKeys } from './removed-keys.ts'
 
 interface IpnsKeysDeps extends Pick<OnlineDeps, 'clock' | 'random'> {
+  /** Applies takedowns to a name's next value. */
+  beforePublish(name: PeerId, value: string, options: Abortable): Promise<void>
   operations: Operations
   reading: Reading
   needOnline: () => Online
@@ -197,6 +199,7 @@ export class IpnsKeys {
     const { name } = listed
     const values = valuesOfRef(this.#deps.reading, { ref, name }, { signal })
     const target = await firstPublic(this.#store(), values, { signal })
+    await this.#deps.beforePublish(name, target.value, { signal })
 
     const bytes = await this.#change({ signal }, async (store, signal) => {
       // Another program may have used the key, with numbers that the clock has not reached.

@@ -12,6 +12,8 @@ import { ipnsKeyOf } from '../../../core/ipns-name.ts'
 import { compareIpnsRecords, type IpnsRecord, verifyIpnsRecord } from '../../../core/ipns-record.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { NameAnnouncer, type NameDht } from '../../../network/routing/name-announcer.ts'
+import { refuseDeniedNames } from '../../node/deny/names.ts'
+import type { DenyRules } from '../../node/deny/rules.ts'
 import { ipnsTimes } from '../../node/ipns/limits.ts'
 import { shareOwnValue } from '../../node/ipns/machine-values.ts'
 import { hasRecords } from '../../node/membership.ts'
@@ -29,6 +31,8 @@ export class PublicNames {
   readonly #deps: PublicNamesDeps
   readonly #announcer: NameAnnouncer
   #keeper: KeyKeeper | undefined
+  /** For the DHT of a member's public host. An open peer applies its rules to its own DHT when it starts. */
+  #memberRules: DenyRules | undefined
   /** Resolves when the workers of earlier online periods have stopped. */
   #stopped: Promise<unknown> = Promise.resolve()
 
@@ -55,9 +59,13 @@ export class PublicNames {
       this.#keeper?.adapt()
     }
 
+    const { clock } = this.#deps
+    const stopRefusing = this.#memberRules && refuseDeniedNames(dht, this.#memberRules, clock)
+
     use(dht)
     dht.watch?.onChange(() => this.#announcer.noteServersChanged())
     return () => {
+      stopRefusing?.()
       if (this.#announcer.dht === dht) use(undefined)
     }
   }
@@ -103,6 +111,7 @@ export class PublicNames {
     const store = new KeyStore(components, this.#deps)
     const keeper = scope.use(new KeyKeeper({ store, announcer: this.#announcer, signer: host.signer, clock }))
     this.#keeper = keeper
+    this.#memberRules = components.isAlone ? undefined : components.takedowns.rules
 
     components.ipns.ownRecordOf = async (name, options) => {
       const isStorage = components.ledger.roleOf(components.members.self) === 'storage'

@@ -14,11 +14,12 @@ import { defaultLabelOf } from '../../ground/pins/pin-request.ts'
 import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import { pinContent } from '../../ground/pins/pins.ts'
 import { NodeError } from '../../home/errors.ts'
-import type { Online } from '../../node/online.ts'
+import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { SharingGate } from '../../sharing/gate/gate.ts'
+import { denyInVersion } from '../deny/later-versions.ts'
 import { privateContent, publicLinks, storedContents } from './contents.ts'
 
-export interface PublicPinDeps {
+export interface PublicPinDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   store: BlockStore
   gate: Pick<SharingGate, 'admit' | 'read'>
   pinning: () => PinningDeps
@@ -64,6 +65,8 @@ export async function pinForPublishing(deps: PublicPinDeps, given: string, optio
     // A path has lost its hidden names by now. Other content keeps its CID, so it can only be refused.
     const isPath = passage.isInFolder || isSnapshot
     if (!hidden && !isPath && type === 'directory') requireNoHidden(given, contents)
+
+    if (!dryRun) await denyInVersion(deps, passage.given, { root: cid, path: [] }, signal)
 
     const defaultLabel = argument.name ?? defaultLabelOf(ref)
     if (!dryRun) await pinContent(deps.pinning(), cid, { defaultLabel }, { dagBytes, tag: publicationTag, signal })

@@ -35,7 +35,13 @@ function judge(texts) {
 // The hashes are those of https://specs.ipfs.tech/compact-denylist-format/
 for (const [rule, denied, served] of [
   [`/ipfs/${one}`, [`/ipfs/${one.toV0()}`, `/ipfs/${CID.createV1(codecs.raw, one.multihash)}`], [`/ipfs/${two}`]],
-  [`/ipld/${one}/a%20b/`, [`/ipfs/${one}/a b`], [`/ipfs/${one}`, `/ipfs/${one}/a b/c`]],
+  [`/ipld/${one}/a%20b/`, [`/ipfs/${one}/a b`, `/ipfs/${one}/a b/c`], [`/ipfs/${one}`, `/ipfs/${one}/a bc`]],
+  [`/ipfs/${one}/a%2Bb`, [`/ipfs/${one}/a+b`], [`/ipfs/${one}/a b`]],
+  [
+    `//${base58btc.baseEncode(Buffer.from([0x11, 20, ...hash('sha1', `${one.toV0()}/a`, 'buffer')]))}`,
+    [`/ipfs/${one}/a/b`],
+    [`/ipfs/${one}/b`],
+  ],
   [`/ipfs/${one}/a+b`, [`/ipfs/${one}/a b`, `/ipfs/${one}/a+b`], [`/ipfs/${one}/ab`]],
   [`/ipfs/${one}/ab/*`, [`/ipfs/${one}/ab`, `/ipfs/${one}/abc/d`], [`/ipfs/${one}/a`]],
   [`/ipfs/${one}/*`, [`/ipfs/${one}`, `/ipfs/${one}/a`], [`/ipfs/${two}/a`]],
@@ -68,7 +74,7 @@ for (const [rule, denied, served] of [
     assert.deepEqual([denied.filter(isDenied), served.filter(isDenied)], [denied, []])
   })
 
-test('the last rule that matches decides, also among hashes', () => {
+test('the last rule that matches decides, also among hashes, and a denied directory matches what is below it', () => {
   const path = fc.array(fc.constantFrom('a', 'ab', 'b'), { maxLength: 3 }).map((names) => names.join('/'))
   const cid = fc.constantFrom(one, two)
   const rule = fc.record({
@@ -91,9 +97,17 @@ test('the last rule that matches decides, also among hashes', () => {
 
   fc.assert(
     fc.property(fc.array(rule, { maxLength: 12 }), cid, path, (rules, root, asked) => {
-      const matches = ({ cid, path, form }) =>
-        cid === root && (form === 'prefix' ? asked.startsWith(path) : asked === path)
-      assert.equal(judge(rules.map(textOf))(`/ipfs/${root}/${asked}`), rules.findLast(matches)?.allows === false)
+      const lastFor = (at) =>
+        rules.findLastIndex(
+          ({ cid, path, form }) => cid === root && (form === 'prefix' ? at.startsWith(path) : at === path),
+        )
+      const pathAndAbove = asked.split('/').map((_, at, names) => names.slice(0, at + 1).join('/'))
+      const denies = (at) => rules[lastFor(at)]?.allows === false && lastFor(at) >= lastFor(asked)
+      const expected = rules[lastFor(asked)]?.allows === false || pathAndAbove.some(denies)
+
+      const isDenied = judge(rules.map(textOf))
+      for (const other of ['a/b/a', 'b/a']) isDenied(`/ipfs/${root}/${other}`)
+      assert.equal(isDenied(`/ipfs/${root}/${asked}`), expected)
     }),
     { numRuns: 500 },
   )

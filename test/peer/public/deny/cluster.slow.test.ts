@@ -1,7 +1,7 @@
 // Takedowns in a cluster with more members than copies.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clusterOf, eventually } from '../../../twins/cluster.ts'
+import { clusterOf, eventually, settle } from '../../../twins/cluster.ts'
 import { servedBy, serving, strangerAt } from '../publishing/stranger.ts'
 import { cidAt, legacyHashOf, listOf, newSite, statusAt, statusesFor } from './site.ts'
 
@@ -72,4 +72,19 @@ test('a member that was off is named, and applies a list before it serves, and l
   const gateway = await gatewayOf(edge)
   assert.deepEqual(await statusesFor(gateway, { ...later, root: laterRoot, bad: laterBad }), [410])
   assert.equal(await statusAt(`${gateway}/ipfs/${site.root}/films/good.bin`), 200)
+})
+
+test("a changed directory stays denied in another member's link", async () => {
+  await using cluster = await clusterOf([{}, { gateway: '127.0.0.1:0' }])
+  const [anna, ben] = cluster
+  anna.writeAll('docs', { 'album/photo.txt': 'photo', 'readme.txt': 'stays' })
+  await anna.peer.folders.share(anna.at('docs'), { yes: true })
+  await settle(cluster)
+
+  assert.deepEqual((await anna.peer.deny.add('docs/album')).unconfirmed, [])
+  anna.write('docs/album/notice.txt', 'notice')
+  await settle(cluster)
+
+  const { url } = await ben.peer.links.create('docs')
+  assert.deepEqual([await statusAt(`${url}/album/photo.txt`), await statusAt(`${url}/readme.txt`)], [410, 200])
 })

@@ -132,9 +132,11 @@ test('a denied name is not resolved, and a path below one denies its file', asyn
   const later = ['notes/a.txt', 'notes/b.txt', 'notes2'].map((path) => ({ path, content: path }))
   await peer.names.publish((await peer.addAll(later)).cid, { key: 'www' })
   await until('the later version is served', async () => (await statusAt(`${publicGateway}${name}/notes2`)) === 200)
-  assert.deepEqual(await statuses([`${name}/notes/a.txt`, `${name}?format=tar`]), [410, 410])
+  const { value } = await peer.names.resolve(name)
+  const paths410 = [`${name}/notes/a.txt`, `${name}?format=tar`, `${value}/notes/a.txt`]
+  assert.deepEqual(await statuses(paths410), [410, 410, 410])
 
-  await peer.deny.add(name)
+  assert.deepEqual((await peer.deny.add(name)).stopped, [{ kind: 'name', ref: name }])
   const paths = [`${name}/`, `${name}/index.html`, `${name}?format=ipns-record`, '/ipns/site.example/']
   assert.deepEqual(await statuses([...paths, `/ipfs/${root}/`]), [410, 410, 410, 410, 200])
   const record = await fetch(`${publicGateway}/routing/v1${name}`, {
@@ -168,4 +170,46 @@ test('bad input changes no rule, and a single rule overrules the lists', async (
   const { notes } = await peer.deny.import(listOf('oops', `!/ipfs/${bad}`), { name: 'b.deny', skipInvalid: true })
   assert.match(notes[0], /1 invalid line/)
   assert.equal(await status(), 200)
+})
+
+test("a list's rule for a directory covers the paths below it, and archives", async (t) => {
+  const { peer, gateway, root, ownChunk } = await withSite(t)
+
+  for (const rule of [`/ipfs/${root}/films`, legacyHashOf(`${root}/films`)]) {
+    await peer.deny.import(listOf(rule), { name: 'list' })
+    const paths = ['/films/bad.bin', '?format=tar', '/notes/a.txt']
+    assert.deepEqual(
+      await Promise.all(paths.map((path) => statusAt(`${gateway}/ipfs/${root}${path}`))),
+      [410, 410, 200],
+    )
+    assert.deepEqual(await answersFor(peer, ownChunk), [0])
+  }
+})
+
+test('a content path is read as in a URL, and the result says what it has stopped', async (t) => {
+  const { peer, gateway } = await withSite(t)
+  const names = ['a b', 'a%20b', '100%', 'c']
+  const { cid: root } = await peer.addAll(names.map((path) => ({ path, content: `the file ${path}` })))
+  const denied = async (ref) => (await peer.deny.add(ref)).entries[0].cid
+
+  assert.equal(await denied(`/ipfs/${root}/a%20b?download=true#top`), await cidAt(peer, `${root}/a b`))
+  assert.equal(await denied(`ipfs://${root}/x/../100%`), await cidAt(peer, `${root}/100%`))
+  assert.equal(await statusAt(`${gateway}/ipfs/${root}/a%2520b`), 200)
+  assert.equal(await denied(`${gateway}/ipfs/${root}/a%2520b`), await cidAt(peer, `${root}/a%20b`))
+
+  assert.deepEqual((await peer.deny.add(`${root}/c`)).stopped, [{ kind: 'pin', ref: root, cid: root }])
+  assert.deepEqual((await peer.deny.add(newSite().ownChunk)).stopped, [])
+})
+
+test("a directory of a name stays denied in the name's later versions", async (t) => {
+  const { peer, gateway, root, entries } = await withSite(t)
+  await peer.names.set('site', root)
+  await peer.deny.add('site/notes')
+
+  const { cid: later } = await peer.addAll([...entries, { path: 'notes/b.txt', content: 'another' }])
+  await peer.names.set('site', later)
+  await until('its CID is denied', async () => (await statusAt(`${gateway}/ipfs/${later}/notes/a.txt`)) === 410)
+
+  await peer.deny.remove('site/notes')
+  assert.deepEqual(await Array.fromAsync(peer.deny.list()), [])
 })

@@ -1,0 +1,98 @@
+// `deny add` finds what `link` and `publish` have given out, and a denied directory stays so when it changes.
+import assert from 'node:assert/strict'
+import { renameSync, rmSync } from 'node:fs'
+import { test } from 'node:test'
+import { storeOf } from '../../../interfaces/library/peers.ts'
+import { openOwner } from '../../sharing/gate/owner.ts'
+import { fetchTo } from '../../sharing/tickets/guest.ts'
+import { statusAt } from './site.ts'
+
+const { owner, at, write } = await openOwner({ 'public.gateway': '127.0.0.1:0' })
+
+async function share(name, files) {
+  write(Object.fromEntries(Object.entries(files).map(([path, text]) => [`${name}/${path}`, `${text} in ${name}`])))
+  if (!(await Array.fromAsync(owner.folders.list())).some((folder) => folder.name === name))
+    await owner.folders.share(at(name), { yes: true })
+  await owner.folders.scan(name)
+}
+
+const published = async (ref, options) => {
+  const { gateways, cid } = await owner.publish(ref, options)
+  return `${gateways[0]}/ipfs/${cid}`
+}
+const linked = async (ref, options) => (await owner.links.create(ref, options)).url.replace(/\/$/, '')
+const statuses = (...urls) => Promise.all(urls.map((url) => statusAt(url)))
+
+test('a path reaches its filtered and its earlier versions, also after it is deleted', async () => {
+  await share('docs', { 'site/film.txt': 'film', 'site/sub/x.txt': 'x', 'site/.htaccess': 'hidden', 'old.txt': 'old' })
+  const [whole, site, sub] = [await published('docs'), await published('docs/site'), await published('docs/site/sub')]
+  rmSync(at('docs/old.txt'))
+  await share('docs', { 'site/sub/y.txt': 'y', 'readme.txt': 'stays' })
+
+  const { blocks } = storeOf(owner).usage()
+  const { stopped } = await owner.deny.add('./site', { cwd: at('docs') })
+  assert.equal(storeOf(owner).usage().blocks, blocks)
+  assert.deepEqual(stopped.map(({ ref }) => ref).sort(), ['docs', 'docs/site', 'docs/site/sub'])
+  const urls = [`${whole}/site/film.txt`, `${site}/film.txt`, `${sub}/x.txt`, `${whole}/old.txt`]
+  assert.deepEqual(await statuses(...urls), [410, 410, 410, 200])
+
+  await owner.deny.add(at('docs/old.txt'))
+  await owner.deny.remove('docs/site')
+  assert.deepEqual(await statuses(...urls), [200, 200, 200, 410])
+  await assert.rejects(owner.deny.add('docs/typo'), { code: 'PATH_NOT_FOUND' })
+  assert.deepEqual((await owner.deny.add('docs/readme.txt')).stopped, [])
+})
+
+test('the present CIDs are stored in each form in which they would go out', async () => {
+  await share('forms', { 'site/page.txt': 'page', 'site/.htaccess': 'hidden' })
+  const cids = [(await owner.stat('forms/site')).cid, (await owner.publish('forms/site', { dryRun: true })).cid]
+
+  const { entries } = await owner.deny.add('forms/site')
+  assert.deepEqual(
+    entries.map(({ cid, rule }) => cid ?? rule),
+    [...cids, 'ref:forms/site'],
+  )
+})
+
+test('a denied directory stays so when it changes, and equal files elsewhere are served', async () => {
+  await share('club', { 'album/photo.txt': 'photo', 'copy.txt': 'photo' })
+  const [top, album] = [await linked('club'), await linked('club/album')]
+  await owner.deny.add('club/album')
+  await share('club', { 'album/notice.txt': 'notice' })
+
+  const later = [await linked('club'), await published('club')]
+  for (const url of [top, ...later])
+    assert.deepEqual(await statuses(`${url}/album/photo.txt`, `${url}/?format=zip`, `${url}/copy.txt`), [410, 410, 200])
+  const { ticket } = await owner.links.create('club', { ticket: true })
+  await assert.rejects(fetchTo(at('by-ticket'), ticket), /taken down/)
+  await assert.rejects(owner.publish('club/album'), { code: 'CONTENT_DENIED' })
+
+  renameSync(at('club/album'), at('club/moved'))
+  await share('club', {})
+  assert.deepEqual(await statuses(`${album}/photo.txt`), [410])
+
+  await owner.deny.remove('ref:club/album')
+  assert.deepEqual(await statuses(`${later[1]}/album/photo.txt`), [200])
+})
+
+test('a path outside shared folders reaches its snapshots, also after it has changed', async () => {
+  write({ 'loose/a.txt': 'loose a', 'loose/b.txt': 'loose b', 'unsent.txt': 'never given out' })
+  const urls = [await linked(at('loose')), await published(at('loose'))]
+  write({ 'loose/a.txt': 'changed' })
+
+  await owner.deny.add(at('loose/a.txt'))
+  for (const url of urls) assert.deepEqual(await statuses(`${url}/a.txt`, `${url}/b.txt`), [410, 200])
+
+  const { blocks } = storeOf(owner).usage()
+  assert.deepEqual((await owner.deny.add(at('unsent.txt'))).stopped, [])
+  assert.equal(storeOf(owner).usage().blocks, blocks)
+})
+
+test('a private folder is refused by its local path too', async () => {
+  write({ 'outer/diary/day.txt': 'private' })
+  await owner.folders.share(at('outer/diary'), { private: true, yes: true })
+  await owner.folders.scan('diary')
+
+  for (const path of ['outer', 'outer/diary/day.txt', 'outer/diary/gone.txt'])
+    await assert.rejects(owner.deny.add(at(path)), /private folder/)
+})
