@@ -4,11 +4,11 @@ import { count, flag, list, nullable, object, optional, type TypeOf, text, word 
 
 const leftBehind = object({
   kind: word(
-    ['incomplete', 'unsupported', 'entry', 'direct', 'elsewhere', 'expired', 'new', 'key', 'name'],
-    'a pin that Kubo cannot give whole or that potluck cannot keep, an entry of the file tree, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, a pin made during the import, an IPNS key, or an IPNS name whose content is not served',
+    ['incomplete', 'unsupported', 'entry', 'direct', 'elsewhere', 'expired', 'new', 'key', 'name', 'denylist'],
+    'a pin that Kubo cannot give whole or that potluck cannot keep, an entry of the file tree, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, a pin made during the import, an IPNS key, an IPNS name whose content is not served, or a denylist that could not be taken whole',
   ),
   cid: optional(text()),
-  label: optional(text("the pin's or the key's name in Kubo, or the entry's path")),
+  label: optional(text("the pin's or the key's name in Kubo, or the entry's or list's path")),
   why: text(),
 })
 export type LeftBehind = TypeOf<typeof leftBehind>
@@ -52,6 +52,7 @@ export const importKubo = operation({
     publish: optional(flag('publish every pin')),
     private: optional(flag('the content is meant to stay unpublished')),
     yes: optional(flag('confirm that the content of a private swarm may become public')),
+    skipInvalid: optional(flag("go on although lines of Kubo's denylists could not be taken")),
     dryRun: optional(flag('store nothing, and report what would be copied')),
   },
   result: imported,

@@ -57,7 +57,19 @@ export const registerCar: Register = (parent) => {
 
 /** Undefined if the command imports CAR files. Throws REQUEST_INVALID if it mixes both forms, or has neither. */
 function kuboUrlIn(files: readonly string[], flags: Record<string, unknown>): string | undefined {
-  const { fromKubo, auth, repo, clusterState, publish, private: isPrivate, yes, dryRun, pin, ...forCars } = flags
+  const {
+    fromKubo,
+    auth,
+    repo,
+    clusterState,
+    publish,
+    private: isPrivate,
+    yes,
+    skipInvalid,
+    dryRun,
+    pin,
+    ...forCars
+  } = flags
   const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
 
   if (fromKubo !== undefined) {
@@ -66,8 +78,10 @@ function kuboUrlIn(files: readonly string[], flags: Record<string, unknown>): st
     return String(fromKubo)
   }
 
-  if ([auth, repo, clusterState, publish, isPrivate, yes, dryRun].some((value) => value !== undefined))
-    throw invalid('--auth, --repo, --cluster-state, --publish, --private, --yes and --dry-run need --from-kubo')
+  if ([auth, repo, clusterState, publish, isPrivate, yes, skipInvalid, dryRun].some((value) => value !== undefined))
+    throw invalid(
+      '--auth, --repo, --cluster-state, --publish, --private, --yes, --skip-invalid and --dry-run need --from-kubo',
+    )
   if (files.length === 0) throw invalid("missing required argument 'file'")
   return undefined
 }

@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { KuboImported, LeftBehind } from '../../api/kubo-import.ts'
+import type { Progress } from '../../core/progress.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
@@ -16,6 +17,7 @@ export const kuboFlags: [flag: string, explain: string][] = [
   ['--publish', 'with --from-kubo: publish every pin'],
   ['--private', 'with --from-kubo: the content is meant to stay unpublished'],
   ['--yes', 'with --from-kubo: confirm that the content of a private swarm may become public'],
+  ['--skip-invalid', "with --from-kubo: go on although lines of Kubo's denylists could not be taken"],
   ['--dry-run', 'with --from-kubo: store nothing, and say what would be copied'],
 ]
 
@@ -26,15 +28,22 @@ type KuboFlags = {
   publish?: true
   private?: true
   yes?: true
+  skipInvalid?: true
   dryRun?: true
 }
 
-/** Throws IMPORT_INCOMPLETE after the report, if a pin or an entry of the file tree could not be copied. */
+/** Throws IMPORT_INCOMPLETE after the report, if a denylist, a pin or an entry of the file tree could not be copied. */
 export async function importKubo(context: Context, url: string, flags: KuboFlags): Promise<void> {
   const { output, signal } = context
-  const { auth, publish, yes, dryRun } = flags
+  const { auth, publish, yes, skipInvalid, dryRun } = flags
   const repo = flags.repo === undefined ? undefined : resolve(expandPath(flags.repo))
   const clusterState = flags.clusterState === undefined ? undefined : resolve(expandPath(flags.clusterState))
+
+  // This report says that no denylists were read. It must be seen before the content is public, so a bar will not do.
+  const onProgress = (progress: Progress): void => {
+    if (progress.phase === 'looking up' && progress.note) output.warn(progress.note)
+    else output.progress(progress)
+  }
 
   await using peer = await context.runningPeer()
   const options = {
@@ -44,12 +53,19 @@ export async function importKubo(context: Context, url: string, flags: KuboFlags
     publish,
     private: flags.private,
     yes,
+    skipInvalid,
     dryRun,
     signal,
-    onProgress: output.progress,
+    onProgress,
   }
   const imported = await peer.importKubo(url, options)
   await output.result(imported, reportOf(imported, flags).join('\n'))
+
+  if (imported.left.some(isDenylist))
+    throw new NodeError(
+      'IMPORT_INCOMPLETE',
+      "nothing became public, because Kubo's denylists could not be taken whole; correct them, or repeat the command with --skip-invalid to serve what they may block",
+    )
 
   const failedCount = imported.left.filter(({ kind }) => ['incomplete', 'unsupported', 'entry'].includes(kind)).length
   if (failedCount > 0)
@@ -58,6 +74,8 @@ export async function importKubo(context: Context, url: string, flags: KuboFlags
       `${counted(failedCount, 'pin or file', 'pins or files')} could not be copied from Kubo`,
     )
 }
+
+const isDenylist = ({ kind }: LeftBehind): boolean => kind === 'denylist'
 
 function reportOf(imported: KuboImported, { dryRun: isDryRun, private: isPrivate }: KuboFlags): string[] {
   const { copied, present, bytes, keys, left, unpinnedBlocks, notes } = imported
@@ -93,6 +111,7 @@ const kindTexts: Record<LeftBehind['kind'], string> = {
   new: 'the new pin',
   key: 'the IPNS key',
   name: 'the content of the IPNS name',
+  denylist: 'rules of the denylist',
 }
 
 function leftLine({ kind, cid, label, why }: LeftBehind): string {
@@ -102,6 +121,8 @@ function leftLine({ kind, cid, label, why }: LeftBehind): string {
 
 function verdictOf({ complete, left, lackingCopies, unserved }: KuboImported): string {
   if (complete) return 'every pin has its copies and every IPNS key has moved: Kubo can be switched off'
+
+  if (left.some(isDenylist)) return 'keep Kubo running: its denylists have not moved whole'
 
   const keyCount = left.filter(({ kind }) => kind === 'key').length
   const nameCount = left.filter(({ kind }) => kind === 'name').length

@@ -27,9 +27,14 @@ function isolated(config, listen, routing) {
   }
 }
 
-export async function startKubo({ key = 'ed25519', listen = '/ip4/127.0.0.1/tcp/0', routing = 'dhtserver' } = {}) {
+export async function startKubo({
+  key = 'ed25519',
+  listen = '/ip4/127.0.0.1/tcp/0',
+  routing = 'dhtserver',
+  environment = {},
+} = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-kubo-'))
-  const env = { ...process.env, IPFS_PATH: join(directory, 'repo'), IPFS_TELEMETRY: 'off' }
+  const env = { ...process.env, ...environment, IPFS_PATH: join(directory, 'repo'), IPFS_TELEMETRY: 'off' }
   const run = async (...args: string[]) =>
     (await promisify(execFile)('ipfs', args, { env, timeout: 60_000 })).stdout.trim()
   await run('init', '--empty-repo', '--profile', 'test', '--algorithm', key)

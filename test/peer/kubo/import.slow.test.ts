@@ -312,17 +312,38 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     await using kubo = await emptyKubo()
     const site = await kubo.add('taken down', '--wrap-with-directory')
     await mkdir(join(kubo.repo, 'denylists'))
-    await writeFile(join(kubo.repo, 'denylists/own.deny'), `no rule\n/ipfs/${site}/content\n`)
+    await writeFile(join(kubo.repo, 'denylists/own.deny'), `no rule\n/ipfs/${site}/content notice 42\n`)
     const { start } = await homesFor(t)
     const peer = await start('open', { ...open, gateway: '127.0.0.1:0' })
 
     await peer.importKubo(kubo.url, { dryRun: true })
     assert.deepEqual(await Array.fromAsync(peer.deny.list()), [])
 
-    const { notes, copied } = await peer.importKubo(kubo.url)
-    assert.match(notes[0], /own\.deny, with 1 rule; left out 1 invalid line/)
+    const held = await peer.importKubo(kubo.url, { yes: true })
+    assert.deepEqual([held.complete, kindsOf(held), await Array.fromAsync(peer.pinList())], [false, ['denylist'], []])
+    const privately = await (await start('member')).importKubo(kubo.url, { private: true })
+    assert.deepEqual([privately.complete, kindsOf(privately), privately.copied], [false, ['denylist'], 1])
+
+    const { notes, copied, complete } = await peer.importKubo(kubo.url, { skipInvalid: true, repo: kubo.repo })
+    assert.match(notes.join(), /own\.deny, with 1 rule.*1 invalid line/)
+    assert.equal(complete, true)
     const { cid: file } = await peer.stat(`${site}/content`)
     assert.deepEqual([copied, await atGateway(peer, site), await atGateway(peer, file)], [1, 200, 410])
+  })
+
+  test("lists are found where Kubo's environment puts them, and one that cannot be read holds the import back", async (t) => {
+    const { start, path } = await homesFor(t)
+    await using kubo = await startKubo({ environment: { HOME: path('kubo'), XDG_CONFIG_HOME: '' } })
+    const file = await kubo.add('taken down')
+    const directory = process.platform === 'linux' ? path('kubo/.config/ipfs/denylists') : join(kubo.repo, 'denylists')
+    await mkdir(directory, { recursive: true })
+    await writeFile(join(directory, 'a.deny'), `version: 2\n---\n/ipfs/${file}\n`)
+    const peer = await start('open', open)
+
+    assert.partialDeepStrictEqual(await peer.importKubo(kubo.url), { complete: false, copied: 0 })
+    await writeFile(join(directory, 'a.deny'), `version: 1\n---\n/ipfs/${file}\n`)
+    await peer.importKubo(kubo.url)
+    assert.deepEqual(await Array.fromAsync(peer.deny.list(), ({ rules }) => rules), [1])
   })
 
   test("a private swarm's content becomes public only with a confirmation", async (t) => {
@@ -336,7 +357,10 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     // Without its repository, a node shows that it is public by the greeting of its swarm port.
     const hiding = (hidden) =>
       proxyTo(t, kubo, (command, _, body) => (hidden.includes(command) ? Buffer.from('{}') : body))
-    const { notes } = await openPeer.importKubo(await hiding(['repo/stat']), { dryRun: true })
+    const reports = []
+    const onProgress = ({ note }) => reports.push(note)
+    const { notes } = await openPeer.importKubo(await hiding(['repo/stat']), { dryRun: true, onProgress })
+    assert.equal(reports[0], notes[0])
     assert.equal(notes.length, 1)
     assert.match(notes[0], /denylists cannot be read/)
     await assert.rejects(openPeer.importKubo(await hiding(['repo/stat', 'id'])), needsYes)

@@ -23,7 +23,7 @@ import { KuboClient, parseRpcUrl } from './client.ts'
 import { readClusterState } from './cluster-state.ts'
 import { PinCopier } from './copy-pin.ts'
 import { faultOf } from './dag-reader.ts'
-import { moveDenylists } from './denylists.ts'
+import { type MovedLists, moveDenylists } from './denylists.ts'
 import { countOtherBlocks, inventoryOf, leftPin } from './inventory.ts'
 import { moveKeys, strandedNames } from './keys.ts'
 import { importLimits } from './limits.ts'
@@ -41,7 +41,7 @@ type Options = KuboImportOptions & { signal: AbortSignal }
 
 /** Throws NO_PEER, KUBO_UNREACHED, CONFIRMATION_NEEDED, ROLE_REFUSED and REQUEST_INVALID. */
 export async function importFromKubo(deps: ImportDeps, url: string, options: Options): Promise<KuboImported> {
-  const { publish = false, yes = false, dryRun = false, signal } = options
+  const { publish = false, yes = false, skipInvalid = false, dryRun = false, signal, onProgress } = options
   const { host, components } = deps.needOnline()
   const { isAlone, ledger, members } = requireRecords(components)
   if (publish) requireRight(ledger, members.self, 'publish')
@@ -61,10 +61,13 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
 
   // An open peer serves each block as soon as it is stored, so the denylists come first.
   const mayDeny = isAlone || may(ledger, members.self, 'deny')
-  const listNotes = await moveDenylists(
+  const lists = await moveDenylists(
     { ...deps, kubo, peerId },
-    { repo: options.repo, isPublic, mayDeny, dryRun, signal },
+    { repo: options.repo, isPublic, mayDeny, dryRun, signal, onProgress },
   )
+  if (skipInvalid) lists.notes.push(...lists.left.splice(0).map(({ label, why }) => `skipped in ${label}: ${why}`))
+  const isHeldBack = lists.left.length > 0 && !dryRun
+  if (isHeldBack && isPublic) return nothingMoved(lists)
 
   const holders = isAlone ? undefined : holdersPossible(deps.pinning(), undefined)
   const existing = await existingPins(deps, { signal })
@@ -74,7 +77,9 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
 
   // The content comes before the keys, so that a name never points to what is not here yet.
   const copying = await copyPins(deps, kubo, dryRun ? [] : plan.toCopy, { ...options, publishes })
-  const keys = await moveKeys({ ...deps, kubo, repo, signer: host.signer }, inventory.keys, { dryRun, signal })
+  // A key's name is announced even if the pins are private.
+  const keysToMove = isHeldBack ? [] : inventory.keys
+  const keys = await moveKeys({ ...deps, kubo, repo, signer: host.signer }, keysToMove, { dryRun, signal })
 
   const kept = [...plan.present, ...copying.copied]
   const tree = dryRun ? undefined : kept.find(({ cid, isFileTree }) => isFileTree || cid === inventory.filesRoot)
@@ -89,7 +94,7 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
   const stranded = strandedNames(keys.moved, { isPublic: !options.private, hasContent })
   const added = dryRun ? [] : addedSince(inventory, await inventoryOf(kubo, { signal }))
 
-  const left = [...copying.left, ...inventory.left, ...plan.left, ...added, ...keys.left, ...stranded]
+  const left = [...lists.left, ...copying.left, ...inventory.left, ...plan.left, ...added, ...keys.left, ...stranded]
   const lackingCopies = dryRun ? 0 : await countLackingCopies(deps, kept, options)
   // A peer of the open network serves all its pins.
   const needsServers = !dryRun && !isAlone && !options.private
@@ -109,12 +114,17 @@ export async function importFromKubo(deps: ImportDeps, url: string, options: Opt
     notes: [
       ...notesOn({ swarm, hasExpiry, publishes }),
       ...notesOnClusterPins(clusterPins),
-      ...listNotes,
+      ...lists.notes,
       ...treeNotes,
       ...notes,
     ],
     complete: !dryRun && lackingCopies === 0 && unserved === 0 && left.every(({ kind }) => kind === 'expired'),
   }
+}
+
+function nothingMoved({ left, notes }: MovedLists): KuboImported {
+  const nothing = { copied: 0, present: 0, bytes: 0, keys: [], lackingCopies: 0, unserved: 0 }
+  return { ...nothing, public: true, left, notes, complete: false }
 }
 
 function notesOn(facts: { swarm: Swarm; hasExpiry: boolean; publishes: boolean }): string[] {
