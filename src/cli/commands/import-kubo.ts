@@ -89,8 +89,10 @@ function reportOf(imported: KuboImported, { dryRun: isDryRun, private: isPrivate
   }
 
   lines.push(...left.map(leftLine))
-  if (unpinnedBlocks === undefined) lines.push('stays behind: any unpinned blocks, which Kubo could not list')
-  else if (unpinnedBlocks > 0) lines.push(`stays behind: ${counted(unpinnedBlocks, 'unpinned block')}`)
+  const isHeldBack = !isDryRun && imported.public && left.some(isDenylist)
+  if (unpinnedBlocks === undefined && !isHeldBack)
+    lines.push('stays behind: any unpinned blocks, which Kubo could not list')
+  else if (unpinnedBlocks) lines.push(`stays behind: ${counted(unpinnedBlocks, 'unpinned block')}`)
 
   lines.push(...notes)
   if (!imported.public && !isPrivate)
