@@ -50,7 +50,7 @@ export async function targetsOfRef(
   search: Search,
 ): Promise<{ targets: Target[]; given: GivenRef }> {
   const { signal } = search
-  const noting = notingSource(deps.folders())
+  const noting = notingSource(deps.folders)
   const targets: Target[] = []
   let absence: unknown
 

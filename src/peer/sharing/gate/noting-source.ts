@@ -7,7 +7,7 @@ import type { GivenRef } from '../../node/deny/places.ts'
 type Source = NonNullable<GivenRef['source']>
 
 /** `restrict` restricts nothing. The source has `folderIds` only if it is a folder. */
-export function notingSource(folders: AllFolders | undefined): {
+export function notingSource(folders: () => AllFolders | undefined): {
   restrict: (resolvers: NameResolvers) => NameResolvers
   source: () => Source | undefined
 } {
@@ -17,7 +17,7 @@ export function notingSource(folders: AllFolders | undefined): {
     ...resolvers,
     async folder(name, options) {
       const root = await resolvers.folder?.(name, options)
-      if (root) source = sourceNamed(folders, name)
+      if (root) source = sourceNamed(folders(), name)
       return root
     },
     names: {
