@@ -13,6 +13,7 @@ import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
 import { componentPorts, folderPorts, spacePorts } from './component-ports.ts'
 import { changeParts, componentSettings } from './component-settings.ts'
+import { refuseDeniedNames } from './deny/names.ts'
 import { Takedowns } from './deny/takedowns.ts'
 import { hasLeft } from './departure.ts'
 import { openFolders } from './folders.ts'
@@ -41,6 +42,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const collections = new CollectionScheduler({ store, space: () => blockSpace({ home, store }), clock, log }, config)
   const space = spacePorts(deps, collections)
   const takedowns = await Takedowns.open({ ...deps, isOpen: config.network === 'open' })
+  if (config.network === 'open') scope.defer(refuseDeniedNames(host.dht, takedowns.rules, clock))
   const ports = { ...componentPorts(deps, hubs, space), takedowns }
   const components = scope.use(await deps.assemble(ports, componentSettings(deps, config)))
   takedowns.attach(components, scope)

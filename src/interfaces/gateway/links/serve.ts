@@ -133,6 +133,7 @@ export class LinkPages {
 
     const guard = (await reading.takedowns({ signal }))?.guard
     const paths = guard?.requireRef({ root, path: wanted.names }) ?? []
+    paths.push(...(guard?.requireGiven(links.find(wanted.link.secret) ?? wanted.link, wanted.names) ?? []))
 
     await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
       // `space` is the private folder that the content is in, if any.

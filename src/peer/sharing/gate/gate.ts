@@ -9,6 +9,7 @@ import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
 import { advise } from '../../../base/suggestions.ts'
+import { discardingWriter } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { type Resolved as Found, resolvePath } from '../../../content/files/read/resolve.ts'
 import { profileNamed } from '../../../content/files/unixfs/profiles.ts'
@@ -24,18 +25,22 @@ import {
   omissionsIn,
 } from '../../ground/local-paths/contents.ts'
 import type { Content } from '../../ground/reading/content.ts'
-import type { ReadOptions, Resolved } from '../../ground/reading/reading.ts'
+import type { Reading, ReadOptions, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
+import type { GivenRef } from '../../node/deny/places.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { type ArgumentDeps, type ArgumentOptions, meaningOf, notingFolder, onlyFolder } from './argument.ts'
 import { FolderFilter, type FolderView, folderViewOf } from './folder-filter.ts'
+import { notingSource } from './noting-source.ts'
 import { addOutgoing, type Outgoing, outgoingAt } from './outgoing.ts'
+import { noteSnapshotPath } from './snapshot-paths.ts'
 
 /** Beyond this many linked or published folders, some are searched for their ignore files again. */
 const cachedFoldersMax = 256
 
 interface GateDeps extends ArgumentDeps, Pick<OnlineDeps, 'environment'> {
+  reading: Pick<Reading, 'run' | 'takedowns'>
   /** The `profile` setting. */
   profile: () => string
 }
@@ -75,6 +80,7 @@ interface SelectOptions {
 export interface Passage {
   content: Content
   resolved: Resolved
+  given: GivenRef
   isInFolder: boolean
   signal: AbortSignal
   /** Throws PATH_NOT_FOUND, also for a path that its folder ignores. */
@@ -129,6 +135,7 @@ export class SharingGate {
       const isAsSend = snapshot === 'as send'
       const how = { hidden: hidden || isAsSend, preserveMode: isAsSend, preserveMtime: isAsSend, signal, onProgress }
       const { cid, omissions } = await addOutgoing(writer, outgoing, { ...how, profile: profileNamed(profile()) })
+      await noteSnapshotPath(store, cid, path)
 
       return { ref: cid.toString(), name, omissions, [Symbol.dispose]: () => lease[Symbol.dispose]() }
     } catch (error) {
@@ -137,16 +144,30 @@ export class SharingGate {
     }
   }
 
-  /** Resolves a REF. What `work` selects is protected from garbage collection until it returns. */
+  /**
+   * Resolves a REF. What `work` selects is protected from garbage collection until it returns. Throws CONTENT_DENIED,
+   * except with `isForTakedown`, which only computes CIDs.
+   */
   read<T>(
-    { ref, folder, omissions }: Pick<Admitted, 'ref' | 'folder' | 'omissions'>,
-    { restrict: outer = (resolvers) => resolvers, ...options }: LongOptions & Pick<ReadOptions, 'restrict'>,
+    { ref, folder, omissions, source }: Pick<Admitted, 'ref' | 'folder' | 'omissions'> & GivenRef,
+    {
+      restrict: outer = (resolvers) => resolvers,
+      isForTakedown,
+      ...options
+    }: LongOptions & Pick<ReadOptions, 'restrict'> & { isForTakedown?: true },
     work: (passage: Passage) => Promise<T>,
   ): Promise<T> {
     const noting = notingFolder()
-    const restrict: ReadOptions['restrict'] = (resolvers) => onlyFolder(folder)(outer(noting.restrict(resolvers)))
+    const sources = notingSource(this.#deps.folders)
+    const restrict: ReadOptions['restrict'] = (resolvers) =>
+      onlyFolder(folder)(outer(noting.restrict(sources.restrict(resolvers))))
 
     return this.#deps.reading.run(ref, 'link', { ...options, restrict }, async (content, resolved, signal) => {
+      const given = { ref, source: source ?? sources.source() }
+      const guard = isForTakedown ? undefined : (await this.#deps.reading.takedowns({ signal }))?.guard
+      guard?.requireGiven(given)
+      for (const { name } of resolved.ipnsNames ?? []) guard?.requireName(name)
+
       const foundFolder = noting.folderWith(resolved.root)
       if (foundFolder === undefined) {
         const select: Passage['select'] = async ({ reader = content } = {}) => {
@@ -155,15 +176,19 @@ export class SharingGate {
             contentsOf(content, cid, omissions ?? noOmissions(), { ...how, signal })
           return { cid, type, describe }
         }
-        return await work({ content, resolved, isInFolder: false, signal, select })
+        return await work({ content, resolved, given, isInFolder: false, signal, select })
       }
 
       const store = resolved.space?.store.readable ?? this.#deps.store
       using lease = store.lease('directories without their ignored files')
       await using writer = store.writer(lease)
       const select: Passage['select'] = (how = {}) =>
-        this.#selectInFolder(foundFolder, { content, resolved, writer, signal }, how)
-      return await work({ content, resolved, isInFolder: true, signal, select })
+        this.#selectInFolder(
+          foundFolder,
+          { content, resolved, writer: isForTakedown ? discardingWriter : writer, signal },
+          how,
+        )
+      return await work({ content, resolved, given, isInFolder: true, signal, select })
     })
   }
 

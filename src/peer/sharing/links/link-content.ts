@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { LongOptions } from '../../../api/operation.ts'
-import { sentenceOf } from '../../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { isLocalFailure, loggedUnlessAborted } from '../../../base/failures.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -47,6 +47,7 @@ export class LinkContent {
       isFolder,
     }))
     const noteIfGone = async (error: unknown): Promise<void> => {
+      if (codeOf(error) === 'CONTENT_DENIED') return
       if (!isGone(error)) throw error
       await this.#targets.storeFindings(link, { wasGone: true })
     }

@@ -135,7 +135,7 @@ export class LinkTargets {
       await this.storeFindings(link, { wasGone: true })
       throw error
     }
-    if (link.wasGone) throw error
+    if (link.wasGone || codeOf(error) === 'CONTENT_DENIED') throw error
 
     return link.shown!
   }

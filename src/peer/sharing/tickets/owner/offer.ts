@@ -21,6 +21,8 @@ import type { Deliveries } from './deliveries.ts'
 export type AttributesAt = (names: readonly string[]) => Promise<StampedAttributes>
 
 export interface Offer extends Pick<Link, 'secret' | 'password' | 'name' | 'isFolder'> {
+  /** What a link was made of. */
+  given?: () => Pick<Link, 'ref' | 'source'>
   /** True if the content comes from a source that has attributes, such as a folder. */
   hasAttributes: boolean
   /** Runs `work` with a signal that also aborts when the offer ends. */
@@ -74,6 +76,7 @@ export function linkOffer(deps: LinkOfferDeps, secret: string): Offer | undefine
     isFolder: link.isFolder,
     // Only a link to a folder has folder IDs.
     hasAttributes: link.source?.folderIds !== undefined,
+    given: () => links.find(secret) ?? link,
     whileOpen,
     root: (options) => links.shownBy(link, options),
     withBlocks,

@@ -144,7 +144,8 @@ export class Reception {
 
       using version = this.#versions.visit(secret, root, { isCurrent: root.equals(current) })
       await offer.withBlocks(root, { signal }, async (reader, store) => {
-        await takedowns?.guard.requireTree(root, [], { reader, signal })
+        const paths = offer.given && takedowns?.guard.requireGiven(offer.given())
+        await takedowns?.guard.requireTree(root, paths ?? [], { reader, signal })
         const stamp = request.root ? undefined : await stampOf(offer, signal)
         hasAcceptedRequest = true
         const isLasting = offer.deliveries === undefined
