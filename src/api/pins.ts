@@ -89,7 +89,7 @@ export const pin = object({
   fetched: optional(count('for an unfinished pin: the bytes that are here')),
   alsoAs: optional(text('the other version of the CID, if that is pinned too, or stays pinned after a removal')),
   stays: optional(flag('after the removal of a followed name: the content is still pinned in another way')),
-  postponed: optional(flag('after a removal: no space is freed while a member before 0.7.0 is connected')),
+  postponed: optional(flag('after a removal: no space is freed while a member before 0.8.0 is connected')),
   label: optional(text('display name; not necessarily unique')),
   forNames: optional(flag('only names keep it, so it ends when they change')),
   by: optional(text<PeerId>('the peer that created the pin')),

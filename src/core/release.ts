@@ -6,7 +6,7 @@ import type { Trouble } from './member.ts'
 import type { PeerId } from './peer.ts'
 
 /** The oldest release that runs in one cluster with this one. */
-const oldestRelease = '0.7.0'
+const oldestRelease = '0.8.0'
 
 export interface OutdatedMember {
   peer: PeerId

@@ -1,16 +1,17 @@
-// A cluster of the last release, without roles, changes over while a laptop and the hub are away. They return 60 days
-// later, and still run that release.
+// A cluster that 0.7.0 has made, without roles, changes over while a laptop and the hub are away. They are upgraded and
+// return 60 days later.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { decodeSecrets, keysOf } from '../../src/network/p2p/secrets/secrets.ts'
-import { installRelease, lacksRelease, lastRelease } from '../twins/last-release.ts'
+import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { ok } from './peers.ts'
 
-const skip = (await lacksRelease(lastRelease)) ?? false
+const commit = 'ef3b1aac'
+const skip = (await lacksRelease(commit)) ?? false
 const asHub = ['--hub', '--routing', '127.0.0.1:0']
 const in60Days = '--import=data:text/javascript,{const%20now=Date.now;Date.now=()=>now()+60*864e5}'
 
@@ -20,7 +21,7 @@ function keyIdOf({ home }) {
 }
 
 test('a laptop and a hub return 60 days after the changeover, and the old invites admit nobody', { skip }, async () => {
-  await using release = await installRelease(lastRelease)
+  await using release = await installRelease(commit)
   await using old = await Program.open(release.launch)
   await using present = await Program.open()
   const joined = async (name, line, ...flags) => {
@@ -51,8 +52,8 @@ test('a laptop and a hub return 60 days after the changeover, and the old invite
   assert.match((await stranger.run('join', invited.lines[0].line)).stderr, /expired/)
   await stranger.end('SIGTERM')
 
-  const returned = await old.again('laptop', laptop)
-  await old.start('hub', ...asHub, '--listen', hub.addresses[0].replace(/\/p2p\/.*/, ''))
+  const returned = await present.again(laptop.home, laptop)
+  await present.start(hub.home, ...asHub, '--listen', hub.addresses[0].replace(/\/p2p\/.*/, ''))
   await until('both have changed over', async () => (await ok(desk, 'status')).notChangedOver === undefined)
   assert.deepEqual([laptop, hub].map(keyIdOf), [desk, desk].map(keyIdOf))
   await until(
@@ -62,7 +63,7 @@ test('a laptop and a hub return 60 days after the changeover, and the old invite
 })
 
 test('forgetting the lost machine that invited the hub changes the hub over too', { skip }, async () => {
-  await using release = await installRelease(lastRelease)
+  await using release = await installRelease(commit)
   await using old = await Program.open(release.launch)
   await using present = await Program.open()
 

@@ -106,7 +106,6 @@ test(`three members go from ${lastRelease} to the present program in turn, and n
     await Promise.all([upgrade(), write()])
 
     for (const machine of machines) await ledger.writeThrough(machine)
-    // A member on 0.7.0 allows this only if it knows the level of every member.
     await ok(machines[2], 'folder', 'snapshot', 'docs', `after-${upgraded.name}`)
   }
 

@@ -1,4 +1,4 @@
-// Real members of releases before 0.7.0 beside the present program. Anna and Ben are upgraded, and Carl is not.
+// Real members of releases before 0.8.0 beside the present program. Anna and Ben are upgraded, and Carl is not.
 // test/content/pool/outdated-member.test.ts shows in virtual time that nothing is released or expires.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -36,7 +36,7 @@ async function mixedCluster(closing: AsyncDisposableStack, commit: string, ...ca
   return { anna, ben, carl, old }
 }
 
-for (const [release, commit] of Object.entries({ '0.1.0': 'e252ece', '0.6.0': '2ed8f065' }))
+for (const [release, commit] of Object.entries({ '0.1.0': 'e252ece', '0.7.0': 'ef3b1aac' }))
   test(`a member on ${release} is answered and named, and stops strict writes until it is excluded`, {
     skip: await lacksRelease(commit),
   }, async () => {
@@ -46,7 +46,7 @@ for (const [release, commit] of Object.entries({ '0.1.0': 'e252ece', '0.6.0': '2
 
     const [{ message, mend, peerId }] = await upgradeProblems(anna)
     assert.equal(peerId, carl.peer.peerId)
-    assert.ok(message.includes(`runs potluck ${release}, and this cluster needs 0.7.0 or later`), message)
+    assert.ok(message.includes(`runs potluck ${release}, and this cluster needs 0.8.0 or later`), message)
     assert.match(mend, /upgrade .* or stop/)
     assert.match((await anna.run('name', 'set', 'lock', 'refused', '--strict')).stderr, /UPGRADE_NEEDED/)
     await ok(anna, 'name', 'set', 'plain', 'written', '-w', 'all')
@@ -70,11 +70,11 @@ for (const [release, commit] of Object.entries({ '0.1.0': 'e252ece', '0.6.0': '2
     await eventually('strict writes work', () => ok(anna, 'name', 'set', 'lock', 'written', '--strict'))
   })
 
-test('a storage machine on 0.6.0 is named, and stops no strict write', {
-  skip: await lacksRelease('2ed8f065'),
+test('a storage machine on 0.7.0 is named, and stops no strict write', {
+  skip: await lacksRelease('ef3b1aac'),
 }, async () => {
   await using closing = new AsyncDisposableStack()
-  const { anna, carl } = await mixedCluster(closing, '2ed8f065', '--role', 'storage')
+  const { anna, carl } = await mixedCluster(closing, 'ef3b1aac', '--role', 'storage')
   await untilAllAreAlive(anna)
 
   assert.match((await upgradeProblems(anna))[0].message, /no copy of a private folder is released/)

@@ -21,18 +21,18 @@ async function rejectingPeer(t: TestContext, running: string, code = 'REQUEST_IN
 }
 
 test('a request or setting that an older peer rejects asks for a restart, and other errors stay', async (t) => {
-  const outdated = { code: 'PEER_OUTDATED', message: /potluck 0\.7\.0, process 7.*\(rejected\): restart the peer/ }
+  const outdated = { code: 'PEER_OUTDATED', message: /potluck 0\.8\.0, process 7.*\(rejected\): restart the peer/ }
   for (const code of ['REQUEST_INVALID', 'CONFIG_INVALID'])
-    await assert.rejects((await rejectingPeer(t, '0.7.0', code)).gc(), outdated)
+    await assert.rejects((await rejectingPeer(t, '0.8.0', code)).gc(), outdated)
 
-  await assert.rejects((await rejectingPeer(t, '0.7.0', 'NOT_FOUND')).gc(), { message: 'rejected' })
+  await assert.rejects((await rejectingPeer(t, '0.8.0', 'NOT_FOUND')).gc(), { message: 'rejected' })
   for (const running of [version, '0.100.0'])
     await assert.rejects((await rejectingPeer(t, running)).gc(), { message: 'rejected' })
 })
 
-test('a peer before 0.7.0 is not supported', async (t) => {
-  const tooOld = await rejectingPeer(t, '0.6.0')
-  await assert.rejects(tooOld.requireSupported({}), { code: 'PEER_OUTDATED', message: /0\.6\.0.*restart the peer/ })
+test('a peer before 0.8.0 is not supported', async (t) => {
+  const tooOld = await rejectingPeer(t, '0.7.0')
+  await assert.rejects(tooOld.requireSupported({}), { code: 'PEER_OUTDATED', message: /0\.7\.0.*restart the peer/ })
 
-  await assert.doesNotReject((await rejectingPeer(t, '0.7.0')).requireSupported({}))
+  await assert.doesNotReject((await rejectingPeer(t, '0.8.0')).requireSupported({}))
 })

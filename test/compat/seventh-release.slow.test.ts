@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { createPeer } from '../../src/index.ts'
 import { lacksRelease, openRelease } from '../twins/last-release.ts'
 import { eventually } from './old-cluster.ts'
-import { readTree, writeTree } from './peers.ts'
+import { writeTree } from './peers.ts'
 
 const commit = 'ef3b1aac'
 const loopback = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
@@ -38,10 +38,6 @@ describe(`upgrading homes of ${commit}`, { skip: (await lacksRelease(commit)) ??
   test('private pins need a confirmation, also if that release has saved the open network', savedOpen)
   test('links stay with their items', markedLinks)
   test('that release refuses a home once this one has run in it', refusal)
-  test('labels resolve in a mixed cluster with more members than copies', mixedLabels)
-  test('status names a member of that release until it is upgraded', olderMemberNotice)
-  test('a follower works with an owner of that release', () => mixedFollow('old', openOld, openPresent))
-  test('an owner works with a follower of that release', () => mixedFollow('new', openPresent, openOld))
 })
 
 async function ipnsKey() {
@@ -143,49 +139,4 @@ async function refusal() {
   await (await openPresent('refused')).close()
 
   await assert.rejects(openOld('refused'), { code: 'HOME_TOO_NEW' })
-}
-
-async function mixedLabels() {
-  // With one copy, each record is on only one of the two releases.
-  await using older = await openOld('older', { copies: 1 })
-  await using newer = await openPresent('newer', { copies: 1 })
-  await newer.join((await older.invite()).line)
-  await newer.wait()
-
-  const labels = Array.from({ length: 20 }, (_, index) => `report ${index}`)
-  for (const [index, label] of labels.entries()) await [older, newer][index % 2].add(Buffer.from(label), { label })
-  for (const peer of [older, newer]) await peer.wait()
-
-  for (const peer of [older, newer]) {
-    for (const label of labels) assert.equal(await text(peer.cat(label)), label)
-    await assert.rejects(peer.stat('no/such'), { code: 'REF_NOT_FOUND' })
-  }
-}
-
-async function olderMemberNotice() {
-  await using older = await openOld('nas', { name: 'nas' })
-  await using newer = await openPresent('laptop')
-  await newer.join((await older.invite()).line)
-  const notices = async () => String((await newer.status()).notices)
-
-  await eventually('it is named', async () => assert.match(await notices(), /nas is 0\.7\.0 .*does not enforce/))
-  await older.close()
-  assert.match(await notices(), /does not enforce/)
-
-  await using _upgraded = await openPresent('nas', { name: 'nas' })
-  await eventually('the note is gone', async () => assert.doesNotMatch(await notices(), /does not enforce/))
-}
-
-async function mixedFollow(name: string, openOwner: typeof openOld, openGuest: typeof openOld) {
-  const [album, output] = [at(`${name}-album`), at(`${name}-copy`)]
-  await writeTree(album, { 'before/one': '1' })
-  await using owner = await openOwner(`${name}-owner`)
-  await owner.folders.share(album)
-  await owner.wait()
-  const { ticket } = await owner.links.create(`${name}-album`, { ticket: true })
-
-  await using guest = await openGuest(`${name}-guest`)
-  await guest.get(ticket, { output, follow: true })
-  await rename(join(album, 'before'), join(album, 'after'))
-  await eventually('the rename arrives', async () => assert.equal((await readTree(output))['after/one'], '1'))
 }

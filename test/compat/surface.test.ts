@@ -9,16 +9,7 @@ import { breakingChanges, Facts } from './facts.ts'
 import { readSurface, recordOf } from './surface.ts'
 
 /** The breaks from which users gain. Each has its upgrade step in the changelog. */
-const intended: RegExp[] = [
-  /^POST \/api\/v1\/add-stream:/,
-  /(send\/to result|sendTo\(\)|send-to\.ts#1|Uploaded): lost \.flat=/,
-  // They appeared only beside a member of 0.1.0.
-  /: lost \S*(\.olderMembers|\.keepLimit|MEMBERS_OUTDATED)\b/,
-  // Members of the library's peer that the manual never had.
-  /\.(goOnline|shutDown|machineNames|spaceSamples)\b/,
-  /(createPeer\(\)|type Peer|\(…\)1|\(…\): lost 1)(: lost )?\.routing\b/,
-  /\.(keys\.ended|keys\.onRevoked|links\.wake|mounts\.resume|mounts\.@asyncDispose)\b/,
-]
+const intended: RegExp[] = []
 
 test(`the public surface of ${lastRelease} is complete`, async () => {
   const recorded = Facts.parse(await readFile(recordOf(lastRelease), 'utf8'))

@@ -1,4 +1,4 @@
-// A member of the last release knows nothing of uploads that lose their names, and ends with the same files.
+// When an upload loses its name, a member of the last release ends with the same files.
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'

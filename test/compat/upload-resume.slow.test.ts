@@ -1,4 +1,4 @@
-// A file that is large enough to be resumed arrives whole if the last release, which cannot resume, is on either side.
+// A file that is large enough to be resumed arrives whole if the last release is on either side.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'

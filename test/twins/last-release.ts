@@ -10,10 +10,20 @@ import { promisify } from 'node:util'
 import { until } from './until.ts'
 
 /** The release whose programs keep working, and whose members run in one cluster with the present program. */
-export const lastRelease = 'ef3b1aac'
+export const lastRelease = 'c12a28f4'
 
 /** The commits of all releases, oldest first. Their home directories must open. */
-export const releases = ['8c92cc0', 'e252ece', '1de55c6', '4f50e2f', '4c305bd4', '52f74ba6', '2ed8f065', lastRelease]
+export const releases = [
+  '8c92cc0',
+  'e252ece',
+  '1de55c6',
+  '4f50e2f',
+  '4c305bd4',
+  '52f74ba6',
+  '2ed8f065',
+  'ef3b1aac',
+  lastRelease,
+]
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)

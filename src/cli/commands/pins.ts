@@ -102,7 +102,7 @@ function sayWhenSpaceIsFreed(
   { isFreedSoon, isPostponed }: { isFreedSoon: boolean; isPostponed: boolean },
 ): void {
   if (isPostponed)
-    output.say(`no space is freed while a member runs a release before 0.7.0; '${commands.status()}' names it`)
+    output.say(`no space is freed while a member runs a release before 0.8.0; '${commands.status()}' names it`)
   else if (isFreedSoon)
     output.say(`each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`)
   else output.say(`the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`)

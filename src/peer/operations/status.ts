@@ -147,13 +147,13 @@ function changeoverNotices({ components, machines }: Online, awaited: readonly P
 function olderMemberNotices({ components, machines }: Online): Trouble[] {
   const { members } = components
   const current = members.members().filter(({ state }) => state !== 'left')
-  const older = current.map(({ peer }) => peer).filter((peer) => members.releaseOf(peer) === '0.7.0')
+  const older = current.map(({ peer }) => peer).filter((peer) => members.releaseOf(peer) === '0.8.0')
   if (older.length === 0) return []
 
   const names = older.map((peer) => machines.names.get(peer) ?? peer).join(', ')
   return [
     {
-      what: `potluck on ${names} is 0.7.0 and does not enforce the rules of 0.8.0 for invites, keys, links, and ignored or hidden files`,
+      what: `potluck on ${names} is 0.8.0 and does not enforce the rules of 0.9.0 for takedowns, publications, links and deploy keys`,
       mend: 'upgrade it there',
     },
   ]

@@ -15,7 +15,7 @@ async function household(context: TestContext, machines: object[], options = {})
   Object.assign(SimulatedNetwork.prototype, {
     releaseOf(this: SimulatedNetwork, peer: string) {
       if (!this.connected().some((connection) => connection.peer === peer)) return undefined
-      return releases.has(peer) ? releases.get(peer) : '0.7.0'
+      return releases.has(peer) ? releases.get(peer) : '0.8.0'
     },
   })
   context.after(() => Reflect.deleteProperty(SimulatedNetwork.prototype, 'releaseOf'))
@@ -38,8 +38,8 @@ async function upgradeProblems(world, { program }) {
 }
 
 test('releases are compared by number, and another program is not too old', () => {
-  const releases = ['0.1.0', '0.6.12', '0.7.0', '0.10.0', '1.0.0', '']
-  assert.deepEqual(releases.filter(isTooOld), ['0.1.0', '0.6.12'])
+  const releases = ['0.1.0', '0.7.12', '0.8.0', '0.10.0', '1.0.0', '']
+  assert.deepEqual(releases.filter(isTooOld), ['0.1.0', '0.7.12'])
 })
 
 test('strict writes are refused and status names the member, until it is off', async (context) => {
@@ -48,7 +48,7 @@ test('strict writes are refused and status names the member, until it is off', a
   const { names } = anna.program.peer
   await world.call(names.set('lock', 'before', { strict: true }))
 
-  await world.runs('0.6.0')
+  await world.runs('0.7.0')
   const refusal = { code: 'UPGRADE_NEEDED', message: /nothing was written.*0\.6\.0/ }
   await assert.rejects(world.call(names.set('lock', 'refused', { strict: true })), refusal)
   await assert.rejects(world.call(anna.program.components.records.setPolicy('name/locks/', true)), refusal)
@@ -94,7 +94,7 @@ test('a pin gets its copies, and neither expires nor leaves a machine until the 
   const [anna, ben] = world
   const { pins } = anna.program
   const dag = contentOf(10_000, 20_000)
-  await world.runs('0.6.0')
+  await world.runs('0.7.0')
 
   // The outdated member would let the pins that it coordinates expire.
   context.mock.method(world.old.program.components.circles.readable.membership, 'outdated', () => [{ peer: '' }])
@@ -116,7 +116,7 @@ test('a pin gets its copies, and neither expires nor leaves a machine until the 
   assert.equal(world.holders(dag.root), 3)
 
   context.mock.restoreAll()
-  await world.runs('0.7.0')
+  await world.runs('0.8.0')
   await world.pass(hourMs, 3)
   assert.equal(world.holders(dag.root), 0)
 })
@@ -135,7 +135,7 @@ test('versions outlive their period, and purged content stays on its holders, un
   const justifiesDeletion = () => world.call(anna.program.folder.replication.set.makesRedundant({}))
   assert.equal(await justifiesDeletion(), true)
 
-  await world.runs('0.6.0')
+  await world.runs('0.7.0')
   assert.equal(await justifiesDeletion(), false)
 
   const { passed } = anna.program.pins
@@ -147,7 +147,7 @@ test('versions outlive their period, and purged content stays on its holders, un
   assert.notDeepEqual(await versions(), [])
   assert.deepEqual([world.holders(file.cid), world.holders(secret.cid)], [2, 2])
 
-  await world.runs('0.7.0')
+  await world.runs('0.8.0')
   await world.pass(dayMs, 5)
   assert.deepEqual([world.holders(file.cid), world.holders(secret.cid)], [0, 0])
 })
@@ -161,7 +161,7 @@ test('a removal says that no space is freed yet', async (context) => {
   }
 
   assert.equal(await remove(contentOf(10_000, 20_000)), undefined)
-  await world.runs('0.6.0')
+  await world.runs('0.7.0')
   assert.equal(await remove(contentOf(30_000, 60_000)), true)
 })
 
@@ -176,12 +176,12 @@ test("a history's budget drops no version until the upgrade", async (context) =>
   }
   const before = await versionCount()
 
-  await world.runs('0.6.0')
+  await world.runs('0.7.0')
   await world.call(folders.set(poolFolder.name, { historyMax: 1_000_000, yes: true }))
   await world.pass(hourMs, 3)
   assert.equal(await versionCount(), before)
 
-  await world.runs('0.7.0')
+  await world.runs('0.8.0')
   await world.pass(hourMs, 3)
   assert.ok((await versionCount()) < before)
 })
