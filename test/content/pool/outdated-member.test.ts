@@ -49,7 +49,7 @@ test('strict writes are refused and status names the member, until it is off', a
   await world.call(names.set('lock', 'before', { strict: true }))
 
   await world.runs('0.7.0')
-  const refusal = { code: 'UPGRADE_NEEDED', message: /nothing was written.*0\.6\.0/ }
+  const refusal = { code: 'UPGRADE_NEEDED', message: /nothing was written.*0\.7\.0/ }
   await assert.rejects(world.call(names.set('lock', 'refused', { strict: true })), refusal)
   await assert.rejects(world.call(anna.program.components.records.setPolicy('name/locks/', true)), refusal)
   await world.call(names.set('plain', 'written'))
