@@ -10,7 +10,7 @@ const fields = {
   id: text("S3's access key ID, and WebDAV's user name"),
   folders: nullable(
     list(text()),
-    'the folders that the key can use; null: all that are not private, and also /api/v0 and /pins',
+    'the folders that the key can use; null: all that are not private. With null or `publish`, it can use /api/v0 and /pins',
   ),
   readOnly: flag(),
   appendOnly: optional(flag('the key can add objects over S3, but not replace or delete them')),
@@ -46,7 +46,12 @@ export const keyOperations = {
     allows: 'manage',
     positional: positional<[name: string]>({ name: text('what the key is for') }),
     options: {
-      folders: optional(list(text(), 'limit the key to these folders; a private folder must be named here')),
+      folders: optional(
+        list(
+          text(),
+          'limit the key to these folders; a private folder must be named here, and any folder for `publish`',
+        ),
+      ),
       readOnly: optional(flag('the key cannot change anything')),
       appendOnly: fields.appendOnly,
       admin: fields.admin,

@@ -38,6 +38,22 @@ describe(`upgrading homes of ${commit}`, { skip: (await lacksRelease(commit)) ??
     for (const [name, scenario] of Object.entries(scenarios))
       test(`on ${place}, ${name}`, async (t) => await scenario(upgradeOf(await homes(t), settings)))
 
+  test('a deploy key of that release no longer reaches a folder', async (t) => {
+    const { path, openEarlier, upgrade } = upgradeOf(await homes(t), places['a member'])
+    await writeTree(path('docs'), { letter: 'a letter' })
+    const earlier = await openEarlier()
+    await earlier.folders.share(path('docs'))
+    await earlier.folders.scan('docs')
+    const key = await earlier.keys.create('deploy', { api: true, publish: true })
+    const statusOfRead = async (peer) => {
+      const headers = { 'content-type': 'application/json' }
+      return (await (await jobAt(peer, key)).send('POST', '/api/v1/cat', '{"ref":"docs/letter"}', headers)).status
+    }
+
+    assert.equal(await statusOfRead(earlier), 200)
+    assert.equal(await statusOfRead(await upgrade(earlier)), 403)
+  })
+
   test('that release refuses a home once this one has run in it', async (t) => {
     const { openOld, openPresent } = await homes(t)
     for (const [place, settings] of Object.entries(places)) {

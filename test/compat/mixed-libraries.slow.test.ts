@@ -66,7 +66,8 @@ async function deployKey({ openOld, openPresent }) {
   await old.join((await present.invite({ role: 'admin' })).line)
 
   await present.ipns.create('www')
-  const { secret } = await present.keys.create('deploy', { api: true, publish: true, ipns: 'www' })
+  await present.folders.create('site')
+  const { secret } = await present.keys.create('deploy', { api: true, publish: true, ipns: 'www', folders: ['site'] })
   const job = clientOf((await old.status()).remoteApi, secret)
   await eventually('the key has arrived', () => job.rpc('id'))
 

@@ -19,7 +19,7 @@ export const registerKeys: Register = (parent) => {
       ['--append-only', 'allow adding objects over S3, but not replacing or deleting them'],
       ['--admin', 'allow bypassing governance mode and lifting legal holds; the key works only on this machine'],
       ['--api', 'also allow metrics, content, DAG nodes, pins and names through the api.remote listener'],
-      ['--publish', 'publish what it uploads and pins; the key works only on admins'],
+      ['--publish', 'publish what it uploads and pins; only on admins; folders need --folder'],
       ['--ipns <key>', 'with --publish: allow moving the name of this one IPNS key'],
     ],
     examples: [
@@ -99,7 +99,8 @@ function lineOf(key: KeyInfo): string {
 }
 
 function scopeOf({ folders, readOnly, appendOnly, admin, api, publish, ipns }: KeyInfo): string {
-  const parts = [folders?.join(', ') ?? 'everything that is not private']
+  const named = folders?.length === 0 ? 'no folder' : folders?.join(', ')
+  const parts = [named ?? 'everything that is not private']
 
   if (readOnly) parts.push('read-only')
   else if (appendOnly) parts.push('append-only')

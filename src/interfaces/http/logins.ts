@@ -1,5 +1,5 @@
 // Authenticates requests to Kubo's RPC, the Pinning Service API and the remote API. Accepts the API token, if one is
-// given, and access keys that are not limited to folders.
+// given, and access keys that are not limited to folders. The folders of a key that publishes add to what it may do.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as commands from '../../advice/commands.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -35,7 +35,10 @@ export class Logins {
 
     const grant = await this.#failedLogins.lookUp(request, idOf(secret), () => this.#grantOf(secret))
     if (!grant) throw this.#refusal(request, response)
-    if (grant.folders) throw new NodeError('ACCESS_DENIED', 'this API does not accept keys that are limited to folders')
+
+    const publishes = grant.deploy !== undefined || grant.mayPublish
+    if (grant.folders && !publishes)
+      throw new NodeError('ACCESS_DENIED', 'this API does not accept keys that are limited to folders')
 
     return {
       keyId: grant.id,
@@ -43,6 +46,9 @@ export class Logins {
       isApi: grant.isApi === true,
       mayPublish: grant.mayPublish === true,
       deploy: grant.deploy,
+      // A key without a list has all plain folders, so no record needs to be read for it.
+      reachesFolder: async (name, options) =>
+        !grant.folders || (await this.#deps.peer.served.coversPlain(grant, name.normalize('NFC'), options)),
     }
   }
 

@@ -73,8 +73,8 @@ export class AccessKeys implements PeerKeys {
   ) =>
     this.#deps.operations.run(options, (signal) =>
       this.#turns.run(async () => {
-        const apiFields = apiFieldsOf(api, { folders, appendOnly, admin })
-        requireValidPublishing({ publish, ipns }, { folders, readOnly, appendOnly, admin })
+        const apiFields = apiFieldsOf(api, { isLimited: folders !== undefined && !publish, appendOnly, admin })
+        requireValidPublishing({ publish, ipns }, { readOnly, appendOnly, admin })
         const terms = await termsOf(this.#deps, name, { folders, readOnly, signal })
         const kind = kindOf({ readOnly, appendOnly, admin })
 

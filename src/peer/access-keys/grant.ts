@@ -2,7 +2,7 @@
 // that made the key.
 import { levelIn, roleIn, type State } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import type { DeployTerms, Grant, Known, Refusal, StoredKey } from './record.ts'
+import { type DeployTerms, foldersOf, type Grant, type Known, type Refusal, type StoredKey } from './record.ts'
 import { type Rights, secretOf } from './secret.ts'
 
 /** The grant, or why the key does not work on this machine. */
@@ -14,17 +14,14 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
   if (makerRole === undefined || makerRole === 'storage') return 'makerDemoted'
   if (key.isAdmin && maker !== self) return 'adminElsewhere'
   if (key.isPublishing && makerRole !== 'admin') return 'makerDemoted'
-  if (key.isPublishing && key.deploy) return deployGrantOf(rights, known, key.deploy)
-  if (key.isPublishing && maker !== self) return 'publishingElsewhere'
+  if (key.isPublishing && !key.deploy && maker !== self) return 'publishingElsewhere'
   const isLostToMaker = (folder: string): boolean => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'
   if (key.folders?.some(isLostToMaker)) return 'makerRevoked'
+  if (key.isPublishing && key.deploy) return deployGrantOf(rights, known, key.deploy)
 
   const secret = secretOf(rights, known)
   if (typeof secret === 'string') return secret
   if (secret.isExposed) return 'exposed'
-
-  const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
-  const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
 
   return {
     id,
@@ -35,9 +32,15 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
     isAdmin: hasAdminRights(state, known),
     ...(key.isApi && { isApi: true }),
     ...(key.isPublishing && { mayPublish: true }),
-    folders,
-    plainIds: key.plainIds,
+    ...folderRightsOf(state, known),
   }
+}
+
+function folderRightsOf(state: State, { key, maker }: Known): Pick<Grant, 'folders' | 'plainIds'> {
+  const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
+  const named = foldersOf(key)
+
+  return { folders: named && new Map(named.map((folder) => [folder, mayWrite(folder)])), plainIds: key.plainIds }
 }
 
 function deployGrantOf(rights: Rights, known: Known, deploy: DeployTerms): Grant | Refusal {
@@ -46,7 +49,8 @@ function deployGrantOf(rights: Rights, known: Known, deploy: DeployTerms): Grant
 
   const opened = secretOf(rights, known)
   const secret = typeof opened === 'string' ? undefined : opened.text
-  return { id, name: key.name, secret, isReadOnly: false, isApi: key.isApi === true, deploy, folders: undefined }
+  const folderRights = folderRightsOf(rights.state, known)
+  return { id, name: key.name, secret, isReadOnly: false, isApi: key.isApi === true, deploy, ...folderRights }
 }
 
 export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly

@@ -11,6 +11,7 @@ import { replacementIn } from './folders.ts'
 import { grantOf, onlyReads } from './grant.ts'
 import {
   endings,
+  foldersOf,
   type Grant,
   isSealed,
   type KeyTerms,
@@ -71,9 +72,9 @@ export async function checkedInfoOf(deps: AccessKeysDeps, entry: Known, options:
   return problem === undefined ? info : { ...info, problem }
 }
 
-export function folderNamesOf(deps: AccessKeysDeps, { folders }: KeyTerms): string[] | null {
+export function folderNamesOf(deps: AccessKeysDeps, terms: KeyTerms): string[] | null {
   const { keys } = deps.needRecords()
-  return folders?.map((folder) => keys.nameOf(folder) ?? folder) ?? null
+  return foldersOf(terms)?.map((folder) => keys.nameOf(folder) ?? folder) ?? null
 }
 
 export function hasAnyMachineLostRights(deps: AccessKeysDeps): boolean {

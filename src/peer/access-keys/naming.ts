@@ -22,15 +22,18 @@ export function kindOf(
   return { isReadOnly: readOnly || appendOnly, isAppendOnly: appendOnly, isAdmin: admin, isKept: !admin }
 }
 
-/** The fields that make a key one for the remote API, whose operations know neither folders nor appending. */
+/**
+ * The fields that make a key one for the remote API. Its operations know no appending, and read any plain content by
+ * CID. So `folders` cannot limit such a key; they only add to a key that publishes, which has none otherwise.
+ */
 export function apiFieldsOf(
   api: boolean,
-  { folders, appendOnly, admin }: { folders: readonly string[] | undefined; appendOnly: boolean; admin: boolean },
+  { isLimited, appendOnly, admin }: Record<'isLimited' | 'appendOnly' | 'admin', boolean>,
 ): Partial<Pick<StoredKey, 'isApi'>> {
   if (typeof api !== 'boolean') throw invalid('api must be true or false')
   if (!api) return {}
 
-  if (folders || appendOnly || admin)
+  if (isLimited || appendOnly || admin)
     throw invalid(
       'a key for the API cannot be limited to folders, append-only or admin; create a separate key for that',
     )
@@ -41,14 +44,14 @@ export function apiFieldsOf(
 /** Throws REQUEST_INVALID unless the options of a key that publishes go together. */
 export function requireValidPublishing(
   { publish, ipns }: { publish: boolean; ipns: string | undefined },
-  others: { folders: readonly string[] | undefined; readOnly: boolean; appendOnly: boolean; admin: boolean },
+  others: Record<'readOnly' | 'appendOnly' | 'admin', boolean>,
 ): void {
   if (typeof publish !== 'boolean') throw invalid('publish must be true or false')
   if (ipns !== undefined && !publish)
     throw invalid(advise`only a key that publishes can move an IPNS name; add ${option('publish')}`)
 
   if (publish && Object.values(others).some(Boolean))
-    throw invalid('a key that publishes cannot be limited to folders, read-only, append-only or admin')
+    throw invalid('a key that publishes cannot be read-only, append-only or admin')
 }
 
 export function named<Key extends Known>(all: readonly Key[], name: string): Key {

@@ -78,6 +78,11 @@ export const storedKeys = message(stored, {
   refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),
 })
 
+/** The folders that a key may use. Undefined: all plain folders. A key that publishes has only those that it names. */
+export function foldersOf({ folders, isPublishing }: Partial<StoredKey>): readonly string[] | undefined {
+  return folders ?? (isPublishing ? [] : undefined)
+}
+
 /** Whether only the machine that created the key can decrypt its secret. */
 export function isSealed({ isAdmin, isPublishing }: Partial<StoredKey>): boolean {
   return Boolean(isAdmin || isPublishing)

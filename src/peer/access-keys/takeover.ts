@@ -33,9 +33,16 @@ export async function keepKey(
       `the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`,
     )
 
+  // A key gets its write access from its maker, and must not gain any when this machine becomes the maker.
+  const wasUnwritable = (folder: string): boolean =>
+    isPrivateId(folder) && ledger.state.folders.get(folder)?.readers.get(maker)?.level !== 'write'
+  const wouldGainRights = key.folders?.some(wasUnwritable)
+
   if (key.deploy) {
     // Any member can write a record that claims to be a deploy key.
     if (!ledger.wasAdmin(maker, entry.atMs)) throw invalid(`the key '${key.name}' was not made by an admin; remove it`)
+    if (wouldGainRights)
+      throw invalid(`the maker of the key '${key.name}' could not change its private folder; create a new key`)
 
     const info = await putKey(deps, entry.id, key, { context: entry.version, signal })
     cache.delete(entry.id)
@@ -46,10 +53,6 @@ export async function keepKey(
   if (isRefusal(secret))
     throw invalid(`the key '${key.name}' cannot be taken over by this machine: ${refusals[secret]}`)
 
-  // A key gets its write access from its maker, and must not gain any when this machine becomes the maker.
-  const wasUnwritable = (folder: string): boolean =>
-    isPrivateId(folder) && ledger.state.folders.get(folder)?.readers.get(maker)?.level !== 'write'
-  const wouldGainRights = key.folders?.some(wasUnwritable)
   const narrowed = wouldGainRights ? { isReadOnly: true, isAppendOnly: false } : {}
 
   // Drop forgotten machines from `handedOverBy`, the key's earlier makers. Before that, let the private folders' worker

@@ -5,6 +5,7 @@ import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
 import type { DeployTerms } from '../access-keys/record.ts'
+import type { ServedFolders } from '../buckets/folders.ts'
 import type { Operations } from '../ground/in-flight.ts'
 import type { PeerState } from '../ground/peer-state.ts'
 import type { Deployment } from '../ground/pins/deployment.ts'
@@ -12,6 +13,7 @@ import type { ResolvedListener } from '../ground/pins/pin-request.ts'
 import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
 import type { NamedPins } from '../ground/pins/replace/named-pins.ts'
 import type { PinReplacements } from '../ground/pins/replace/replacements.ts'
+import type { KeyLimits } from '../ground/reading/read-rules.ts'
 import type { Reading } from '../ground/reading/reading.ts'
 import type { Config } from '../home/config.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
@@ -25,6 +27,7 @@ export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'gc' | 'connect' 
   readonly reading: Reading
   readonly routing: RoutingIndex
   readonly keys: AccessKeys
+  readonly served: Pick<ServedFolders, 'coversPlain'>
 }
 
 /** The library and the servers also reach the peer's ports through these. */
@@ -67,7 +70,7 @@ export interface DeployCall extends Deployment {
 }
 
 /** The authenticated sender of a request. */
-export interface Caller {
+export interface Caller extends Pick<KeyLimits, 'reachesFolder'> {
   /** The ID of the caller's access key. Undefined if the caller used the API token. */
   keyId: string | undefined
   isReadOnly: boolean

@@ -13,11 +13,11 @@ export function diffRefs(
   refs: { before: string; after: string },
   options: LongOptions & KeyOptions,
 ): AsyncGenerator<Difference> {
-  const { isByKey, onProgress } = options
+  const { isByKey, reachesFolder, onProgress } = options
 
   return operations.stream(options, async function* (signal) {
-    const oldRef = await reading.resolve(refs.before, { isByKey, signal })
-    const newRef = await reading.resolve(refs.after, { isByKey, signal })
+    const oldRef = await reading.resolve(refs.before, { isByKey, reachesFolder, signal })
+    const newRef = await reading.resolve(refs.after, { isByKey, reachesFolder, signal })
     const oldOptions = { signal, onProgress, resolved: besideOther(reading, oldRef, newRef) }
     const newOptions = { signal, onProgress, resolved: besideOther(reading, newRef, oldRef) }
 

@@ -5,6 +5,7 @@ import { operations } from '../../../api/operations.ts'
 import { bytes, type Fields } from '../../../api/schema.ts'
 import type { KeyOptions } from '../../../peer/ground/reading/reading.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
+import type { Caller } from '../../../peer/kubo/deps.ts'
 
 const pinOptions = ['copies', 'wait', 'expiresMs', 'offload', 'label', 'replaces', 'maxSize']
 const namingOptions = ['name', 'ifVersion']
@@ -67,7 +68,7 @@ export function narrowed({ name, operation }: NamedOperation): NamedOperation {
 export function argumentsForKey(
   { path, body, allows }: Operation,
   args: Record<string, unknown>,
-  { isReadOnly }: { isReadOnly: boolean },
+  { isReadOnly, reachesFolder }: Pick<Caller, 'isReadOnly' | 'reachesFolder'>,
 ): Record<string, unknown> & KeyOptions {
   if (isReadOnly && allows !== 'read') throw new NodeError('ACCESS_DENIED', 'this access key is read-only')
   if (path === 'status' && args.ref === undefined) throw notOffered("'status' without the REF of a pin")
@@ -77,7 +78,7 @@ export function argumentsForKey(
     if (!isBody && !allowed[path]!.includes(name)) throw notOffered(`the argument '${name}' of '${path}'`)
   }
 
-  return { ...args, isByKey: true }
+  return { ...args, isByKey: true, reachesFolder }
 }
 
 export function notOffered(what: string): NodeError {

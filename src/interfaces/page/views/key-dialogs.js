@@ -14,7 +14,7 @@ import { to } from '../place.js'
 import { compareNames, sentence, timeText } from '../words.js'
 
 /**
- * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean, appendOnly?: boolean, admin?: boolean }} KeyRequest
+ * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean, appendOnly?: boolean, admin?: boolean, publish?: boolean }} KeyRequest
  * @typedef {KeyRequest & { id: string, maker: string, made: string, device?: boolean, countsAsAdmin?: boolean, problem?: string }} Key
  * @typedef {KeyRequest & { url: string, otherUrls: string[], expires: string, opens: string, selfSigned: boolean, fingerprint: string }} Pairing
  */
@@ -22,7 +22,9 @@ import { compareNames, sentence, timeText } from '../words.js'
 /** @param {KeyRequest} request */
 export function scopeText(request) {
   const folders = request.folders?.join(', ') ?? 'everything that is not private'
-  return `${permissionText(request)} ${folders}`
+  if (!request.publish) return `${permissionText(request)} ${folders}`
+
+  return folders ? `Can publish, and read and change ${folders}` : 'Can publish; has no folder'
 }
 
 /** @param {KeyRequest} request */

@@ -32,9 +32,14 @@ export interface LookupLimits {
   restrict?: ((namers: NameResolvers) => NameResolvers) | undefined
 }
 
-export interface ResolveOptions extends Abortable, LookupLimits {
-  /** The caller has an access key, and sees no private folder. */
+export interface KeyLimits {
+  /** The caller has an access key. It sees no private folder, and does not get this machine's rights as an admin. */
   isByKey?: boolean | undefined
+  /** Whether the key may use the plain folder of this name. Without it, a key may use none. */
+  reachesFolder?: ((name: string, options: Abortable) => Promise<boolean>) | undefined
+}
+
+export interface ResolveOptions extends Abortable, LookupLimits, KeyLimits {
   /** The result is used for a pin or a link, so a match is refused if an offline member may have a better one. */
   isLasting?: boolean
 }
@@ -62,11 +67,11 @@ export function refuseSecrets(ref: string): void {
 
 /** How an operation, named by `reason`, resolves its REF. */
 export function resolveOptionsFor(reason: string, options: Omit<ResolveOptions, 'isLasting'>): ResolveOptions {
-  const { signal, offline, isByKey, restrict, isAnonymous } = options
+  const { signal, offline, isByKey, reachesFolder, restrict, isAnonymous } = options
   const isLasting = revealingOperations.has(reason) || reason === 'link'
 
   // `isAnonymous` makes `resolve` skip the search for a CID in private folders.
   const skipsPrivateFolders = isAnonymous || existingPinOperations.has(reason)
 
-  return { signal, offline, isLasting, isByKey, restrict, isAnonymous: skipsPrivateFolders }
+  return { signal, offline, isLasting, isByKey, reachesFolder, restrict, isAnonymous: skipsPrivateFolders }
 }

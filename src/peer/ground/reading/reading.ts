@@ -25,6 +25,7 @@ import { type Content, contentOf } from './content.ts'
 import { FolderLookup } from './folder-lookup.ts'
 import {
   cacheOnlyReads,
+  type KeyLimits,
   type LookupLimits,
   type ResolveOptions,
   refusePrivateBlock,
@@ -47,10 +48,7 @@ export interface Resolved extends MatchedRef {
   space?: Space | undefined
 }
 
-export interface KeyOptions extends DeployOptions {
-  /** The caller has an access key. It sees no private folder, and does not get this machine's rights as an admin. */
-  isByKey?: boolean | undefined
-}
+export interface KeyOptions extends DeployOptions, KeyLimits {}
 
 export interface ReadOptions extends LongOptions, KeyOptions, LookupLimits, Pick<FetchOptions, 'patienceMs'> {
   /** The resolved REF, if the caller already has it. */
@@ -81,7 +79,7 @@ export class Reading {
 
   /** Throws as `resolveRef` does. */
   async resolve(ref: string, options: ResolveOptions): Promise<Resolved> {
-    const { isAnonymous = false, isByKey, offline, isLasting, restrict, signal } = options
+    const { isAnonymous = false, isByKey, reachesFolder, offline, isLasting, restrict, signal } = options
 
     refuseSecrets(ref)
 
@@ -89,7 +87,7 @@ export class Reading {
     const folders = isByKey ? undefined : online?.folders
     const lookup = new FolderLookup(folders)
 
-    let resolvers = online && lookup.resolvers(online, { offline })
+    let resolvers = online && lookup.resolvers(online, { offline, reachesFolder })
     if (resolvers && restrict) resolvers = restrict(resolvers)
 
     // `resolveRef` accepts a root that `isHere`, even if a member that does not answer may have a better match.

@@ -40,7 +40,8 @@ export async function moveOwnName(
   if (!spellings.includes(key.replace(/^\/ipns\//, '').normalize('NFC')))
     throw new NodeError('ACCESS_DENIED', `this key may move only the IPNS key '${spellings[2] ?? spellings[1]}'`)
 
-  const ref = ipnsValueOf(givenRef, name) ?? formatRef(await reading.resolve(givenRef, { isByKey: true, signal }))
+  const asKey = { isByKey: true, reachesFolder: caller.reachesFolder, signal }
+  const ref = ipnsValueOf(givenRef, name) ?? formatRef(await reading.resolve(givenRef, asKey))
 
   // Visitors of a gateway that has the new value before its content would get errors.
   for await (const value of valuesOfRef(reading, { ref, name }, { signal })) {

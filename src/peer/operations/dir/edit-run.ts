@@ -139,8 +139,8 @@ export class EditRun implements AsyncDisposable {
 
   /** Refuses private content: fetching it would reveal its CID, and pinning it would store it unencrypted. */
   async #resolve(ref: string): Promise<Ref> {
-    const { isByKey, signal } = this.#options
-    const resolved = await this.#deps.reading.resolve(ref, { isLasting: true, isByKey, signal })
+    const { isByKey, reachesFolder, signal } = this.#options
+    const resolved = await this.#deps.reading.resolve(ref, { isLasting: true, isByKey, reachesFolder, signal })
     if (!resolved.space && !isPrivateBlock(resolved.root)) return resolved
 
     throw new NodeError('REQUEST_INVALID', `'${ref}' is in a private folder, so it cannot be edited by CID or linked`)

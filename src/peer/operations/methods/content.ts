@@ -269,7 +269,8 @@ async function* find(
   const { findProviders } = state.needOnline().components
 
   yield* operations.stream(options, async function* (signal) {
-    const { root, space } = await reading.resolve(ref, { isByKey: options.isByKey, signal })
+    const { isByKey, reachesFolder } = options
+    const { root, space } = await reading.resolve(ref, { isByKey, reachesFolder, signal })
     // A search would reveal the CID of private content.
     if (space) return
 

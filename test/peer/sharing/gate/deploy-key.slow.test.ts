@@ -335,7 +335,7 @@ test('the key works on no member, and no member can make one', async () => {
   await assert.rejects((await jobAt(admin, { secret: 'forged' })).rpc('id'), { status: 401 })
 })
 
-test('a publishing key of 0.7.0 keeps its rights, and gains none', async () => {
+test('a publishing key of 0.7.0 keeps its rights to publish, and gains none', async () => {
   const { needOnline, clock, random } = partsOf(maker).local.rpc.deps
   const deps = { needRecords: () => needOnline().components, clock, random }
   const terms = { name: 'old', isReadOnly: false, isApi: true, isPublishing: true }
