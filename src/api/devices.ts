@@ -17,7 +17,7 @@ export type Pairing = ObjectOf<typeof pairing> & { url: string }
 
 export const ui = operation({
   path: 'ui',
-  summary: "Create a single-use login link for this peer's web page, or one that pairs a device",
+  summary: "Create a single-use login link for this peer's web page, or one that pairs a device, or end all logins",
   allows: 'manage',
   options: {
     pair: optional(
@@ -30,9 +30,11 @@ export const ui = operation({
     readOnly: optional(flag('the device cannot change anything')),
     validMs: optional(quantity('duration', 'how long the pairing link works, milliseconds; default: 10 minutes')),
     cancel: optional(text('a pairing link to end, unless it has been used; no new link is created')),
+    logout: optional(flag("end every browser's login, and all unused login and pairing links; paired devices stay")),
   },
   result: object({
-    url: text(),
+    url: text("after a logout, the page's address; empty if no page is served"),
+    loggedOut: optional(flag()),
     otherUrls: optional(pairing.otherUrls),
     name: optional(pairing.name),
     folders: optional(pairing.folders),

@@ -1,5 +1,6 @@
 // `potluck ui`: creates a single-use login link for the running peer's web page, and opens it in this machine's
 // browser. Without a browser, as over SSH, the user opens the printed link. With `--pair` the link is for a phone.
+// `--logout` ends all logins.
 
 import { renderUnicodeCompact } from 'uqr'
 import * as commands from '../../advice/commands.ts'
@@ -14,7 +15,7 @@ import { formatTime, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { isInteractive } from '../agree.ts'
 import { openInBrowser } from '../browser.ts'
-import { define, type OnPeer, onPeer, type Register } from '../define.ts'
+import { type Action, define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { choosePrivate, sayHidden } from './folder-questions.ts'
 
@@ -24,6 +25,7 @@ export const registerUi: Register = (parent) =>
     summary: "open the running peer's web page to manage folders, machines and settings, or pair a phone",
     flags: [
       ['--no-open', 'print the login link without opening a browser'],
+      ['--logout', "end every browser's login; paired devices stay"],
       ['--pair', 'let a phone on the local network use folders; shows a QR code that works once'],
       [
         '--folder <name>',
@@ -41,19 +43,36 @@ export const registerUi: Register = (parent) =>
       'potluck ui --pair',
       'potluck ui --pair --folder photos --read-only --name tablet',
     ],
-    action: onPeer(async ({ peer, output, signal }, _args, flags) => {
-      const { open, pair, folder: folders, readOnly, name, expires } = flags as Flags
-      if (!pair && [folders, readOnly, name, expires].some((value) => value !== undefined))
-        throw new NodeError('REQUEST_INVALID', '--folder, --read-only, --name and --expires need --pair')
-
-      if (!pair) return await showLoginLink({ peer, output, signal }, { wantsBrowser: open !== false })
-
-      const validMs = expires === undefined ? undefined : parseTime(expires)
-      const chosen = folders ?? (await foldersForDevice({ peer, output, signal }))
-      const pairing = await peer.ui({ pair, folders: chosen, readOnly, name, validMs, signal })
-      await showPairing(output, pairing as Pairing)
-    }),
+    action: (context, args, flags) => (flags.logout ? logOut : createLink)(context, args, flags),
   })
+
+const createLink: Action = onPeer(async ({ peer, output, signal }, _args, flags) => {
+  const { open, pair, folder: folders, readOnly, name, expires } = flags as Flags
+  if (!pair && [folders, readOnly, name, expires].some((value) => value !== undefined))
+    throw new NodeError('REQUEST_INVALID', '--folder, --read-only, --name and --expires need --pair')
+
+  if (!pair) return await showLoginLink({ peer, output, signal }, { wantsBrowser: open !== false })
+
+  const validMs = expires === undefined ? undefined : parseTime(expires)
+  const chosen = folders ?? (await foldersForDevice({ peer, output, signal }))
+  const pairing = await peer.ui({ pair, folders: chosen, readOnly, name, validMs, signal })
+  await showPairing(output, pairing as Pairing)
+})
+
+/** Logins outlast a restart, so this works without a running peer too. It creates no home directory. */
+const logOut: Action = async (context, _args, flags) => {
+  const { output, signal } = context
+  const { pair, folder, readOnly, name, expires } = flags as Flags
+  if ([pair, folder, readOnly, name, expires].some((value) => value !== undefined))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `--logout cannot be combined with pairing; '${commands.keyRm()}' revokes a device`,
+    )
+
+  await using peer = (await context.home.isMissing()) ? await context.runningPeer() : await context.anyPeer('ui')
+  await output.result(await peer.ui({ logout: true, signal }), "every browser is logged out of this machine's page")
+  output.say(`paired devices and access keys still work; '${commands.keyLs()}' lists them`)
+}
 
 async function showLoginLink({ peer, output }: OnPeer, { wantsBrowser }: { wantsBrowser: boolean }): Promise<void> {
   const { url } = await peer.ui()

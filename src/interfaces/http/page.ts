@@ -59,6 +59,13 @@ export function isOpen(address: string): boolean {
 export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): void {
   servePageFiles(app, { isForDevices: false })
 
+  links.onLogout = (salt) => sessions.endAll(salt)
+  app.addHook('preHandler', async ({ url, body }, reply) => {
+    // The browser that asks for the logout must learn whether it has been stored.
+    const isLogout = url === '/api/v1/ui' && (body as { logout?: unknown } | undefined)?.logout === true
+    if (isLogout) sessions.untrack(reply.raw)
+  })
+
   app.post('/session', async (request, reply) => {
     const { key } = (request.body ?? {}) as { key?: unknown }
     if (typeof key !== 'string' || !links.use(key))

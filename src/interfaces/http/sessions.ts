@@ -1,8 +1,10 @@
 // Browser sessions for the page. A request needs two credentials: an HttpOnly, SameSite cookie, and a pass that only
 // the page knows. The cookie alone is not enough, because browsers send it to every port of a host, and thus to other
-// local servers. Both are HMACs and no session is stored, so sessions survive a restart of the peer.
+// local servers. Both are HMACs and no session is stored, so sessions survive a restart of the peer. A
+// logout ends all of them by giving the HMACs another salt.
 
 import { createHmac, randomBytes } from 'node:crypto'
+import type { ServerResponse } from 'node:http'
 import { parseCookie } from 'cookie'
 import type { FastifyRequest } from 'fastify'
 import type { Clock } from '../../base/clock.ts'
@@ -25,16 +27,41 @@ function newSession(untilMs: number): string {
   return `${untilMs.toString(36)}.${randomBytes(16).toString('base64url')}`
 }
 
+function macOf(key: Uint8Array, text: string): string {
+  return createHmac('sha256', key).update(text).digest('base64url')
+}
+
 export class Sessions {
   readonly #secret: Uint8Array
+  #salt: Uint8Array
   readonly #clock: Clock
+  /** The unfinished responses to requests that a session has admitted. */
+  readonly #running = new Set<ServerResponse>()
   /** The cookie's name. It is unique to this peer, because another peer may run on another port of the host. */
   readonly #cookieName: string
 
-  constructor(secret: Uint8Array, clock: Clock) {
+  /** `salt` is that of the last logout, if there has been one. */
+  constructor(secret: Uint8Array, clock: Clock, salt: Uint8Array = new Uint8Array()) {
     this.#secret = secret
+    this.#salt = salt
     this.#clock = clock
-    this.#cookieName = `potluck-${this.#mac('cookie name', '').slice(0, 8)}`
+    this.#cookieName = `potluck-${macOf(secret, 'cookie name ').slice(0, 8)}`
+  }
+
+  /** Ends every session, and breaks off their requests. */
+  endAll(salt: Uint8Array): void {
+    this.#salt = salt
+    for (const response of this.#running) response.destroy()
+  }
+
+  /** Makes `endAll` break off this response. */
+  track(response: ServerResponse): void {
+    this.#running.add(response)
+    response.once('close', () => this.untrack(response))
+  }
+
+  untrack(response: ServerResponse): void {
+    this.#running.delete(response)
   }
 
   /**
@@ -91,6 +118,6 @@ export class Sessions {
   }
 
   #mac(use: string, session: string): string {
-    return createHmac('sha256', this.#secret).update(`${use} ${session}`).digest('base64url')
+    return macOf(Buffer.concat([this.#secret, this.#salt]), `${use} ${session}`)
   }
 }

@@ -102,7 +102,9 @@ async function openApi(
   // Browsers stay logged in across restarts, because the session key is derived from the peer's identity key.
   const identity = (await home.readSecret('identity.key')) ?? systemRandom.bytes(32)
   const sessionKey = new Uint8Array(hkdfSync('sha256', identity, '', 'potluck page', 32))
-  const sessions = new Sessions(sessionKey, systemClock)
+  // If the salt of the last logout is unreadable, no earlier session may count.
+  const salt = await home.readSecret('page.key').catch(() => systemRandom.bytes(32))
+  const sessions = new Sessions(sessionKey, systemClock, salt)
 
   const options = {
     ...hostPort(address),

@@ -63,6 +63,10 @@ export class PairingCodes {
     if (code?.state === 'unused') code.state = 'cancelled'
   }
 
+  cancelAll(): void {
+    for (const code of this.#unused()) code.state = 'cancelled'
+  }
+
   /** Uses up the code `text` and runs `pair`. If `pair` fails, the code can be used again. Throws PAIRING_REFUSED. */
   async use<T>(text: string, pair: (terms: KeyTerms) => Promise<T>): Promise<T> {
     const code = this.#codes.get(sha256Text(text))

@@ -152,6 +152,10 @@ export class Devices implements Worker, AsyncDisposable {
     return this.#turns.run(async () => this.#codes.cancel(code))
   }
 
+  cancelAllPairings(): Promise<void> {
+    return this.#turns.run(async () => this.#codes.cancelAll())
+  }
+
   /** Trades a code for a new device. Throws PAIRING_REFUSED. */
   redeem(code: string): Promise<{ id: string; secret: Uint8Array }> {
     const { keys, random, log } = this.#deps

@@ -32,8 +32,11 @@ export interface ApiFile {
 /** The files that tie a home directory to a cluster. */
 export type HomeFile = 'cluster.key' | 'identity.key' | 'config.json'
 
-/** `public-identity.key` is the identity under which this machine serves published content. */
-export type KeyFile = 'identity.key' | 'cluster.key' | 'public-identity.key'
+/**
+ * `public-identity.key` is the identity under which this machine serves published content. `page.key` is the salt of
+ * the page's sessions since the last logout.
+ */
+export type KeyFile = 'identity.key' | 'cluster.key' | 'public-identity.key' | 'page.key'
 
 /** The directory of the stores for fetches from outside the cluster. */
 export const outsideStores = 'outside'

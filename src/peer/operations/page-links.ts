@@ -22,6 +22,8 @@ export class PageLinks {
   /** `http://127.0.0.1:5101`; undefined while nothing is served. */
   address: string | undefined
   gateway: string | undefined
+  /** Set by the server of the page, which ends its sessions then. */
+  onLogout: ((salt: Uint8Array) => void) | undefined
   protocols: {
     s3?: string | undefined
     webdav?: string | undefined
@@ -60,6 +62,12 @@ export class PageLinks {
     }
 
     return `${this.address}/#open=${key}`
+  }
+
+  /** Ends all unused links and all sessions. Later sessions depend on `salt`. */
+  logOut(salt: Uint8Array): void {
+    this.#expiryByKey.clear()
+    this.onLogout?.(salt)
   }
 
   /** Returns whether a key is valid, and invalidates it. */

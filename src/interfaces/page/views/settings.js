@@ -7,6 +7,7 @@ import { Act } from '../parts/act.js'
 import { AlertTest } from '../parts/alert-test.js'
 import { Autostart } from '../parts/autostart.js'
 import { Dialog } from '../parts/dialog.js'
+import { Logout } from '../parts/logout.js'
 import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { presenceChoices } from '../parts/presence.js'
@@ -130,6 +131,7 @@ export function Settings() {
       </section>
       <section class="card" aria-label="Start at login"><h2>Start at login</h2><${Autostart} /></section>
       <section class="card" aria-label="Disks"><h2>Disks</h2><${Disks} /></section>
+      <section class="card" aria-label="Browsers"><h2>Browsers</h2><${Logout} /></section>
       <details class="extras">
         <summary>All other settings</summary>
         <div class="stack">

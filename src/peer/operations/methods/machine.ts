@@ -7,6 +7,7 @@ import type { Config } from '../../home/config.ts'
 import type { PeerParts } from '../assembly/parts.ts'
 import { peerDisks } from '../disks.ts'
 import { Live, pollersOf } from '../live.ts'
+import { PageLogout, wantsLogout } from '../page-logout.ts'
 import { peerSetup } from '../setup/setup.ts'
 
 type Deps = Pick<PeerParts, 'ports' | 'state' | 'operations' | 'lifecycle' | 'devices' | 'page'>
@@ -22,6 +23,7 @@ export function machineMethods(deps: Deps, peer: () => Peer): MachineMethods {
   const { ports, state, operations, lifecycle, devices, page } = deps
   const { home, store, environment, openOther, clock, random, log } = ports
   const live = new Live({ clock, random, log }, pollersOf(peer, clock, state.online))
+  const logout = new PageLogout({ home, page, devices, random })
 
   return {
     config: (key, value, options) => lifecycle.configure(key, value, options),
@@ -35,6 +37,11 @@ export function machineMethods(deps: Deps, peer: () => Peer): MachineMethods {
     },
 
     async ui(options = {}) {
+      if (wantsLogout(options)) {
+        await logout.run()
+        return { url: page.address ?? '', loggedOut: true }
+      }
+
       if (options.cancel !== undefined) {
         await devices.cancelPairing(options.cancel)
         return { url: options.cancel }

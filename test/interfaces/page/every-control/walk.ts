@@ -20,8 +20,8 @@ const performed = `
 const reading = listOperations(operations).filter(({ operation }) => operation.allows === 'read')
 const sent = [...reading.map(({ operation }) => operation.path), ...performed.trim().split(/\s+/)]
 
-/** With one of these options, any operation would reach the internet, or change the disk or a folder's kind. */
-const heldOptions = ['rendezvous', 'public', 'create', 'convert']
+/** With one of these options, any operation would reach the internet, change the disk or a folder's kind, or log out. */
+const heldOptions = ['rendezvous', 'public', 'create', 'convert', 'logout']
 
 const patienceMs = 60_000
 
