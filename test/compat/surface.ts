@@ -78,7 +78,7 @@ async function addRoutes(facts: Facts, root: string): Promise<void> {
       if (!/^POST \/api\/v1\/| \/page\//.test(`${method} ${url}`)) facts.add('routes', url, ...[method].flat())
     })
   subscribe('fastify.initialization', onServer)
-  const page = { sessions: { admits: () => false } }
+  const page = { links: {}, sessions: { admits: () => false } }
   await using server = await openApiServer(
     {},
     { host: '127.0.0.1', port: 0, token: 't', version: '0', index: {}, page },
