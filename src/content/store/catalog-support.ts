@@ -7,7 +7,7 @@ import { StoreError } from './errors.ts'
  * Catalogs of earlier versions are opened in place, and get this one with their first change. Raise it when an older
  * potluck would misread a home directory, or ignore a restriction that is stored there.
  */
-export const catalogVersion = 7
+export const catalogVersion = 8
 
 export function requireKnownVersion(version: number, directory: string): void {
   if (version > catalogVersion)

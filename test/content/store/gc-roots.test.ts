@@ -121,14 +121,14 @@ test('the estimate of garbage survives a restart, and waits for the leases that 
 })
 
 test('the first write of any kind raises the catalog version, and opening does not', async () => {
-  for (const version of [1, 2, 6]) {
+  for (const version of [1, 2, 7]) {
     const disk = new MemoryDisk()
     disk.maps.set('meta', new Map([['version', version]]))
     const store = await openMemoryStore({ ...deps, disk })
     assert.equal(disk.maps.get('meta')!.get('version'), version)
     if (version === 1) await store.table('test').write([{ put: 'key', value: Uint8Array.of(1) }])
     else await store.pins.keep('folder', raw('root').cid, { metadataOnly: true })
-    assert.equal(disk.maps.get('meta')!.get('version'), 7)
+    assert.equal(disk.maps.get('meta')!.get('version'), 8)
   }
 })
 
