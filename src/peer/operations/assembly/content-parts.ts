@@ -1,5 +1,6 @@
 // Assembles the components of a peer that read, name and store content. They reach the network through the peer's
 // state, so they can be built while it is offline.
+
 import type { PeerIpns, PeerNames } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { RoutingIndex } from '../../../core/routing-index.ts'
@@ -8,6 +9,7 @@ import { NamedPins } from '../../ground/pins/replace/named-pins.ts'
 import { PinReplacements } from '../../ground/pins/replace/replacements.ts'
 import { Reading } from '../../ground/reading/reading.ts'
 import { denyInValue } from '../../public/deny/later-versions.ts'
+import { denyInNamed } from '../../public/deny/name-versions.ts'
 import { IpnsKeys } from '../../public/ipns/keys.ts'
 import { PublicNames } from '../../public/ipns/public-names.ts'
 import { Dag } from '../dag.ts'
@@ -44,7 +46,9 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
     operations.run(options, (signal) => denyInValue({ store: readable, needOnline, clock, log }, name, value, signal))
   const keys = new IpnsKeys({ beforePublish, operations, reading, needOnline, publicNames, clock, random })
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
-  const namedPins = new NamedPins({ store, readable, needOnline, pinning, clock, random, log })
+  const beforePin = (name: string, value: string, options: Abortable): Promise<void> =>
+    denyInNamed({ store: readable, operations, needOnline, clock, log }, name, value, options)
+  const namedPins = new NamedPins({ beforePin, store, readable, needOnline, pinning, clock, random, log })
   const names = peerNames({
     operations,
     setPinned: (name, value, options) =>

@@ -1,38 +1,48 @@
 // An open peer serves the content of its names by CID too, and so applies later-versions.ts whenever one is set.
+import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
 import { Turns } from '../../../base/turns.ts'
-import { namePrefix } from '../../../content/records/name-targets.ts'
-import { parseCid } from '../../../core/cid.ts'
+import { namePrefix, targetOf } from '../../../content/records/name-targets.ts'
 import { parseRef } from '../../../core/ref.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import type { Online } from '../../node/online.ts'
 import { denyInVersion, type VersionDeps } from './later-versions.ts'
 
-/** The returned function ends it. */
-export function followNamesOf(deps: VersionDeps & { operations: Operations }, { components }: Online): () => void {
-  const { isAlone, takedowns, records, names } = components
+type NamesDeps = VersionDeps & { operations: Operations }
+
+function deniedSources({ takedowns: { rules } }: Online['components']): Set<string> {
+  const entries = [...rules.entries.values(), ...rules.ownEntries.values()]
+  return new Set(entries.flatMap(({ entry }) => (entry.kind === 'place' ? [entry.source] : [])))
+}
+
+/** For a name's present or next value. */
+export async function denyInNamed(deps: NamesDeps, name: string, value: string, options: Abortable): Promise<void> {
+  const { isAlone, takedowns } = deps.needOnline().components
+  if (!isAlone || takedowns.rules.isEmpty || !targetOf(value)) return
+
+  const given = { ref: name, source: { name } }
+  await deps.operations.run(options, (signal) => denyInVersion(deps, given, parseRef(value.trim()), signal))
+}
+
+/** For the writes that make no pin. The returned function ends it. */
+export function followNamesOf(deps: NamesDeps, { components }: Online): () => void {
+  const { isAlone, records, names } = components
   if (!isAlone) return () => {}
 
   const turns = new Turns()
   const ending = new AbortController()
   let isDue = false
 
-  const deniedSources = (): Set<string> => {
-    const entries = [...takedowns.rules.entries.values(), ...takedowns.rules.ownEntries.values()]
-    return new Set(entries.flatMap(({ entry }) => (entry.kind === 'place' ? [entry.source] : [])))
-  }
-
   const update = async (signal: AbortSignal): Promise<void> => {
     isDue = false
-    for (const name of deniedSources()) {
-      const value = (await names.get(name, { signal })).value?.trim() ?? ''
-      const isContent = parseCid(value.replace(/^\/ipfs\//, '').split('/', 1)[0])
-      if (isContent) await denyInVersion(deps, { ref: name, source: { name } }, parseRef(value), signal)
+    for (const name of deniedSources(components)) {
+      const { value } = await names.get(name, { signal })
+      await denyInNamed(deps, name, value ?? '', { signal })
     }
   }
 
   const updateSoon = (): void => {
-    if (isDue || deniedSources().size === 0) return
+    if (isDue || deniedSources(components).size === 0) return
     isDue = true
 
     const updating = turns.run(() => deps.operations.run({ signal: ending.signal }, update))

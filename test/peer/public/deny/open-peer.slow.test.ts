@@ -1,9 +1,11 @@
 // Takedowns on an open peer, which serves every block that it stores.
+
 import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
+import { rawBlock } from '../../../interfaces/library/peers.ts'
 import { addText, homesFor, open } from '../../../network/open/homes.ts'
 import { until } from '../../../twins/until.ts'
 import { strangerAt } from '../publishing/stranger.ts'
@@ -212,4 +214,21 @@ test("a directory of a name stays denied in the name's later versions", async (t
 
   await peer.deny.remove('site/notes')
   assert.deepEqual(await Array.fromAsync(peer.deny.list()), [])
+})
+
+test('the rule for a later version is in force before its pin is made', async (t) => {
+  const { peer, root } = await withSite(t)
+  await peer.names.set('site', root, { pin: true })
+  await peer.deny.add('site/notes')
+
+  const { servedContent } = partsOf(peer).local.rpc.deps.needOnline().components
+  const { enter } = servedContent
+  const refusals = []
+  t.mock.method(servedContent, 'enter', async (...given) => {
+    await enter.apply(servedContent, given)
+    refusals.push(servedContent.refusalOf(rawBlock('another').cid, 'store'))
+  })
+
+  await peer.dir.edit('site', [{ put: 'notes/b.txt', content: 'another' }], { name: 'site' })
+  assert.deepEqual(refusals, ['denied'])
 })
