@@ -76,7 +76,7 @@ export function addEntries(
       deployment?.sentDag(cid)
       if (!pin) return
 
-      const request = { label, defaultLabel: name, deployment }
+      const request = { label, defaultLabel: name, deployment, isOwn: true }
       if (publishes(context)) await context.deps.publishing.publishSupplied(cid, request, signal)
       else
         await pinContent(context.deps.pinning(), cid, request, {

@@ -91,7 +91,7 @@ async function storeHere(
   if (!isPinned) return { cid, added, pinned: undefined }
 
   const dag = { dagBytes, blocks: added.blocks, signal, ...(sharesCommit && { writer }) }
-  return { cid, added, pinned: await pinContent(pinning, cid, options, dag) }
+  return { cid, added, pinned: await pinContent(pinning, cid, { ...options, isOwn: true }, dag) }
 }
 
 /** Publishes the content in groups (bounded lists of blocks), so that other members copy each as soon as it is full. */

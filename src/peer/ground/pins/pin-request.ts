@@ -24,8 +24,8 @@ export type PinRequestOptions = PinningOptions &
   Pick<AddOptions, 'expiresWith'> &
   Pick<PinOptions, 'defaultLabel'> &
   DeployOptions & {
-    /** The root was built here, from parts that have each passed `fetchWithheld`. */
-    isEdit?: boolean | undefined
+    /** The caller has written every block, or built the root from parts that have each passed `fetchWithheld`. */
+    isOwn?: boolean | undefined
   }
 
 export interface ResolvedListener {

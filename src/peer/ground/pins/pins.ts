@@ -37,7 +37,7 @@ export async function pinContent(
   let estimate: DagEstimate = { dagBytes: dagBytes ?? 0 }
   if (dagBytes === undefined && needsSize) estimate = await estimateOf(pinning, cid, { ...request, signal })
   requireWithin(request, estimate.dagBytes)
-  if (!request.isEdit) await fetchWithheld(pinning, cid, { signal })
+  await fetchWithheld(pinning, cid, { isOwn: request.isOwn, signal })
 
   // An IPNS name as a label says that the name has made the pin (pin-of-ref.ts), so an existing pin does not get one.
   const isByName = ipnsRefIn(request.defaultLabel ?? '') !== undefined

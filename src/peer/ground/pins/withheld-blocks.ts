@@ -1,4 +1,5 @@
 // Completes a DAG for a pin of an open peer as if its withheld blocks were not here (node/served/clearances.ts).
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -7,6 +8,7 @@ import { eachOf } from '../../../base/parallel.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { ExchangeError } from '../../../network/exchange/errors.ts'
 import type { MatchedRef } from '../reading/refs.ts'
+import type { PinRequestOptions } from './pin-request.ts'
 import type { PathTarget } from './pinned-path.ts'
 import type { PinningDeps } from './pinning-deps.ts'
 
@@ -24,10 +26,15 @@ export async function vouchForRef(
 }
 
 /** Has other peers send the blocks below a stored root that lack a clearance. Throws NO_PROVIDERS if none does. */
-export async function fetchWithheld(pinning: PinningDeps, root: CID, { signal }: Abortable): Promise<void> {
+export async function fetchWithheld(
+  pinning: PinningDeps,
+  root: CID,
+  { isOwn, signal }: Abortable & Pick<PinRequestOptions, 'isOwn'>,
+): Promise<void> {
   const { store, servedContent, components } = pinning
   const lacking = await servedContent.clearances.lackingBelow(root, { signal })
-  if (lacking.length === 0) return
+  // An own block has no clearance if it was still public when it was written.
+  if (lacking.length === 0 || isOwn) return
   if (!components) throw notSent(root, lacking[0]!)
 
   using lease = store.lease(`pin add ${root}`, { isForPin: true })

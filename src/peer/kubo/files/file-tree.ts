@@ -136,21 +136,21 @@ export class FileTree {
     const linksOf = this.#deps.peer.reading.linksFor({ isByKey: true })
     if (!isComplete) await content.fetchDag(tree.root, { linksOf, shortcuts, signal })
 
-    await this.#name(tree, { ifVersion: before.version, isByKey: calls.some(({ isByKey }) => isByKey), signal })
+    const isByKey = calls.some((call) => call.isByKey)
+    await this.#name(tree, { ifVersion: before.version, isByKey, isOwn: isComplete === true, signal })
     return failures
   }
 
-  async #name({ root, isWritten }: Tree, options: Abortable & { ifVersion: string; isByKey: boolean }): Promise<void> {
+  async #name(
+    { root, isWritten }: Tree,
+    options: Abortable & { ifVersion: string; isByKey: boolean; isOwn: boolean },
+  ): Promise<void> {
     const { ledger, members } = this.#deps.needOnline().components
     const value = isWritten ? root.toString() : importedPrefix + root.toString()
 
     // Without an admin's rights, the holders keep a superseded root for the retention period, as after any removal.
     const isByKey = options.isByKey || !may(ledger, members.self, 'skipTrash')
-    await this.#deps.namedPins.set(
-      fileTreeName,
-      { root, value },
-      { ...options, isByKey, skipsTrash: true, isEdit: true },
-    )
+    await this.#deps.namedPins.set(fileTreeName, { root, value }, { ...options, isByKey, skipsTrash: true })
   }
 }
 

@@ -28,7 +28,7 @@ export class PinCopier {
   ): Promise<{ copied: WantedPin; left: LeftBehind[] }> {
     const { store, pinning, publishing } = this.#deps
     const { label, copies, expiresMs } = pin
-    const request = { copies, expiresMs, defaultLabel: label }
+    const request = { copies, expiresMs, defaultLabel: label, isOwn: true }
 
     using lease = store.lease('import', { isForPin: true })
     await using writer = store.writer(lease)

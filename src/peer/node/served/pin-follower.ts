@@ -100,8 +100,7 @@ export class PinFollower extends WakeableWorker {
 
     try {
       if (!rows.get(completeRow)) await this.#enterAll(signal)
-      if (this.#hasNotes) await this.#applyNotes(() => !signal.aborted)
-      this.#hasNotes = signal.aborted
+      if (this.#hasNotes) await this.#applyLeftNotes(signal)
       if (clock.monotonicMs() >= this.#unreadDueMs) await this.#readAgain()
     } finally {
       this.#caughtUp.resolve()
@@ -168,6 +167,17 @@ export class PinFollower extends WakeableWorker {
       const note = decodeCbor(value) as Note
       if (selects(note[0])) await this.#apply(note, row)
       await breaks.due()
+    }
+  }
+
+  async #applyLeftNotes(signal: AbortSignal): Promise<void> {
+    this.#hasNotes = false
+
+    try {
+      await this.#applyNotes(() => !signal.aborted)
+    } catch (error) {
+      this.#hasNotes = true
+      throw error
     }
   }
 

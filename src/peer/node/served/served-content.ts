@@ -4,7 +4,7 @@
 //   Root                          Audience     Its blocks
 //   a pin of an open peer         everybody    are counted (parent-counts.ts); pin-follower.ts follows the pins
 //   a member's published copy     everybody    are counted
-//   a link or lasting ticket      its holder   are marked (marks.ts); the link reads below its own root
+//   a link or lasting ticket      its holder   are marked (marks.ts); the holder reads below it (holder-blocks.ts)
 //
 // Takedowns apply above all of them (denied-blocks.ts). No public root gains a withheld block merely by linking to it
 // (clearances.ts), so a block is public exactly if it is counted.

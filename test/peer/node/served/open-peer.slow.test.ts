@@ -1,10 +1,13 @@
 // What an open peer serves after its pins have changed.
+
 import assert from 'node:assert/strict'
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
+import { ExchangeError } from '../../../../src/network/exchange/errors.ts'
+import { Session } from '../../../../src/network/exchange/fetch-session.ts'
 import { Home } from '../../../../src/peer/home/home.ts'
 import { openPeer } from '../../../../src/peer/operations/open.ts'
 import { serve, treeOf } from '../../../interfaces/kubo/client.ts'
@@ -12,7 +15,7 @@ import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
 import { addText, homesFor, open } from '../../../network/open/homes.ts'
 import { until } from '../../../twins/until.ts'
 import { legacyHashOf, listOf } from '../../public/deny/site.ts'
-import { componentsOf } from './ways.ts'
+import { componentsOf, directoryWith } from './ways.ts'
 
 const addFiles = async (peer, texts, options) =>
   (
@@ -213,4 +216,35 @@ test('with a denylist a new version reads only its changed nodes, and a rule for
   assert.deepEqual(givenOf(peer, '7/file'), ['7/file'])
   await peer.pinRemove(second)
   await until('the file is withheld', () => givenOf(peer, '7/file').length === 0)
+})
+
+test('an add succeeds although another pin of its files is removed while it runs', async (t) => {
+  const { peer } = await started(t)
+  const old = await addFiles(peer, ['shared'])
+
+  async function* entries() {
+    yield { path: 'shared', content: 'shared' }
+    await until('the file is written', () => written.mock.callCount() > 0)
+    await peer.pinRemove(old)
+    yield { path: 'later', content: 'later' }
+  }
+  const written = t.mock.method(storeOf(peer), 'onWritten')
+  await peer.addAll(entries())
+
+  assert.deepEqual(givenOf(peer, 'shared', 'later'), ['shared', 'later'])
+})
+
+test("an edit of a stranger's directory that was set as the file tree does not publish what it links to", async (t) => {
+  const { peer, client } = await started(t)
+  const secret = rawBlock('secret')
+  const bait = directoryWith(secret)
+  await peer.pinRemove(await addText(peer, 'secret'))
+  await peer.blockstore.put(bait.cid, bait.bytes)
+  await peer.names.set('/kubo-files', `${bait.cid}`)
+
+  t.mock.method(Session.prototype, 'fetchAgain', () =>
+    Promise.reject(new ExchangeError('NO_PROVIDERS', 'nobody has it')),
+  )
+  await assert.rejects(treeOf(client).files('mkdir?arg=/new'), { message: /is not public/ })
+  assert.deepEqual(givenOf(peer, 'secret'), [])
 })

@@ -18,6 +18,7 @@ import { doorLimits } from '../../../../network/p2p/door/limits.ts'
 import type { Host } from '../../../../network/p2p/host.ts'
 import { NodeError } from '../../../home/errors.ts'
 import type { Takedowns } from '../../../node/deny/takedowns.ts'
+import type { HolderBlocks } from '../../../node/served/holder-blocks.ts'
 import type { PasswordGate } from '../../links/password-gate.ts'
 import { guestLimits, guestTimes } from '../limits.ts'
 import {
@@ -35,7 +36,7 @@ import {
 } from '../messages.ts'
 import { receiveFiles } from './inbox.ts'
 import type { AttributesAt, Offer } from './offer.ts'
-import { type ShownBlocks, ShownVersions } from './shown-blocks.ts'
+import { ShownVersions } from './shown-versions.ts'
 
 interface ReceptionDeps {
   find: (secret: string) => Offer | undefined
@@ -163,7 +164,7 @@ export class Reception {
 
   async #serveBlocks(
     { dialog, offer, request, signal }: Admitted,
-    sharedBlocks: ShownBlocks,
+    sharedBlocks: HolderBlocks,
     { reader, store }: { reader: BlockReader; store: ServedStore },
   ): Promise<void> {
     const { clock, throttles, takedowns } = this.#deps
