@@ -92,6 +92,7 @@ export async function openLinks() {
   const deps = {
     log: silentLog,
     store,
+    servedContent: { withhold: async () => {} },
     gate: new SharingGate({ reading, store } as never),
     tickets: { sends: () => new Map() },
     operations: new Operations(),

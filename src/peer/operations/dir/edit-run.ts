@@ -39,6 +39,7 @@ export class EditRun implements AsyncDisposable {
   readonly #resources = new Scope()
   readonly #lease: Lease
   readonly #writer: BlockWriter
+  readonly #targets: { resolved: Resolved; cid: CID }[] = []
   /** The entries that `hidden` and the other rules of `add` have left out of a source directory. */
   readonly leftOut = { hidden: 0, skipped: 0, ignored: 0, privateFolders: 0 }
 
@@ -74,7 +75,11 @@ export class EditRun implements AsyncDisposable {
     const root = await tree.finish()
     await this.#writer.flush({ signal })
     await this.#complete(content, root)
-    await vouchForRef(this.#deps.pinning(), resolved, { cid: original.cid, signal })
+
+    // Last, because their pins can end while a change is still being uploaded.
+    for (const named of [{ resolved, cid: original.cid }, ...this.#targets])
+      await vouchForRef(this.#deps.pinning(), named.resolved, { cid: named.cid, signal })
+
     return root
   }
 
@@ -139,7 +144,7 @@ export class EditRun implements AsyncDisposable {
     const entry = entryOf(block)
     this.#options.deployment?.builtFrom(entry.cid)
     await this.#complete(content, entry.cid)
-    await vouchForRef(this.#deps.pinning(), resolved, { cid: entry.cid, signal: this.#options.signal })
+    this.#targets.push({ resolved, cid: entry.cid })
     return entry
   }
 
