@@ -44,8 +44,8 @@ function cluster(others: Member[], partitions = { left: 0, keys: 0 }): Cluster {
     votes: { stateWithout: () => 'available' },
   }
   const ledger = { state: {}, hasRoles: false, roleOf: () => 'admin', standingOf: () => undefined, admitted: () => [] }
-  const servedContent = { isOpen: false }
-  return { members, records, pins: fakePins, ledger, servedContent, vault: () => undefined } as unknown as Cluster
+  const takedowns = { ready: async () => {} }
+  return { members, records, pins: fakePins, ledger, takedowns, vault: () => undefined } as unknown as Cluster
 }
 
 test('leaving waits until others hold the content too, and shows what is left', async () => {
