@@ -31,7 +31,7 @@ export interface PeerState {
 
 /** `lifecycle` is a function because the lifecycle is built from components that need this state. */
 export function peerState(
-  parts: Pick<PinningDeps, 'store' | 'servedContent' | 'damagedPins' | 'clock'>,
+  parts: Pick<PinningDeps, 'store' | 'servedContent' | 'beforeNaming' | 'damagedPins' | 'clock'>,
   lifecycle: () => OnlineLifecycle,
 ): PeerState {
   const sizes = new DagSizes()

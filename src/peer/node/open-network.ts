@@ -102,7 +102,10 @@ async function requireNoClusterContent(deps: NetworkDeps): Promise<void> {
 }
 
 /** Call it before the host opens. `withholds`: only public pins may be served. Throws as `requireMayBeOpen`. */
-export async function enterNetwork(deps: NetworkDeps, network: Config['network']): Promise<{ withholds: boolean }> {
+export async function enterNetwork(
+  deps: NetworkDeps & { store: Pick<Store, 'gc'> },
+  network: Config['network'],
+): Promise<{ withholds: boolean }> {
   const { home, store, log } = deps
   const isOpen = network === 'open'
   const withholds = isOpen && obstacleIn(store) !== undefined
@@ -120,10 +123,13 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
 
   // Clear the DHT's rows on a switch to the open network. Both networks use the same rows, so even a hub, which has no
   // content, would otherwise pass on its cluster's CIDs.
-  const clearsDht = withholds || (isOpen && !(await wasLastRunOpen(deps)))
-  if (clearsDht) {
+  const isSwitch = isOpen && !(await wasLastRunOpen(deps))
+  if (withholds || isSwitch) {
     for (const prefix of dhtPrefixes) await withReserve(home, () => clearTable(prefixed(store.table('libp2p'), prefix)))
   }
+
+  // The links and pins that have ended in private have left no marks (served/marks.ts).
+  if (isSwitch && !store.isEmpty) await withReserve(home, () => store.gc({ keepsFetched: true }))
 
   if (notedNetwork(store) !== network) {
     const row = { put: networkRow, value: Buffer.from(network) }

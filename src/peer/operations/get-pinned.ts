@@ -17,7 +17,7 @@ import { withNote } from '../ground/pins/pin-notes.ts'
 import { defaultLabelOf } from '../ground/pins/pin-request.ts'
 import { copiesAdded } from '../ground/pins/pin-results.ts'
 import { pinContent } from '../ground/pins/pins.ts'
-import { fetchWithheld, vouchForRef } from '../ground/pins/withheld-blocks.ts'
+import { completeRef } from '../ground/pins/withheld-blocks.ts'
 import { NodeError } from '../home/errors.ts'
 import type { PublicReadingDeps } from '../public/outside/public-reading.ts'
 import { fetchAndPin, type OpenedRef } from './pin-ref.ts'
@@ -52,8 +52,7 @@ export async function pinWritten(
   await content.fetchDag(written.cid, { signal, linksOf: linksBesidesPieces })
 
   // The written files may have come from this machine's store, and would then count as sent.
-  await vouchForRef(deps.state.pinning(), opened.resolved, { cid: written.cid, signal })
-  await fetchWithheld(deps.state.pinning(), written.cid, { signal })
+  await completeRef(deps.state.pinning(), opened.resolved, { cid: written.cid, signal })
 
   using lease = store.lease(`get ${ref}`, { isForPin: true })
   await using writer = store.writer(lease)

@@ -93,6 +93,7 @@ export async function openLinks() {
     log: silentLog,
     store,
     servedContent: { withhold: async () => {} },
+    pinning: () => ({ servedContent: { clearances: { vouchFor: async () => {}, lackingBelow: async () => [] } } }),
     gate: new SharingGate({ reading, store } as never),
     tickets: { sends: () => new Map() },
     operations: new Operations(),

@@ -31,6 +31,9 @@ export class LocalPinset implements Pinset {
 
   async pin(cid: CID, request: PinRequestOptions, { writer, signal, tag, isRequest }: StoredDag): Promise<PinInfo> {
     const expiry = expiryOf(request)
+    const { defaultLabel, label = defaultLabel } = labelsOf(request)
+    if (label !== undefined) await this.#pinning.beforeNaming?.(label, `${cid}`, { signal })
+
     await this.#pinning.store.quota.admit(cid, { writer, signal }, () =>
       pinLocally(this.#pinning, cid, {
         writer,
@@ -114,7 +117,8 @@ export class LocalPinset implements Pinset {
     return Promise.all(pinned.map((cid) => this.describe(cid, options)))
   }
 
-  async setLabel(cid: CID, label: string): Promise<void> {
+  async setLabel(cid: CID, label: string, options: Abortable): Promise<void> {
+    if (this.#pinning.store.pins.get(cid)) await this.#pinning.beforeNaming?.(label, `${cid}`, options)
     if (!(await this.#pinning.store.pins.setLabel(cid, label))) throw notPinned(cid)
   }
 

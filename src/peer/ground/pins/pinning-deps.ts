@@ -1,5 +1,6 @@
 // What the operations on pins work with (pinset.ts). A holder is a member that keeps a copy.
 
+import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { DagSizes } from '../../../content/files/read/dag-sizes.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
@@ -13,6 +14,8 @@ import type { DamagedPins } from './damaged-pins.ts'
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole' | 'lease' | 'writer' | 'quota'>
   servedContent: Pick<ServedContent, 'clearances'>
+  /** Applies takedowns to the next value of a name or label, before a pin makes that public. */
+  beforeNaming?: (name: string, value: string, options: Abortable) => Promise<void>
   sizes: DagSizes
   damagedPins: DamagedPins
   components: Components | undefined

@@ -1,4 +1,4 @@
-// Completes a DAG for a pin of an open peer as if its withheld blocks were not here (node/served/clearances.ts).
+// Completes a DAG for a pin or link of an open peer as if its withheld blocks were not here (node/served/clearances.ts).
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
@@ -49,6 +49,16 @@ export async function fetchWithheld(
     const unsent = lacking.find(servedContent.clearances.isLacking)
     throw unsent && codeOf(error) === 'NO_PROVIDERS' ? notSent(root, unsent, error) : error
   }
+}
+
+/** Both steps, for stored content at a REF that the caller has given. */
+export async function completeRef(
+  pinning: PinningDeps,
+  ref: Pick<MatchedRef, 'root' | 'ipnsNames'>,
+  { cid, signal }: Abortable & { cid: CID },
+): Promise<void> {
+  await vouchForRef(pinning, ref, { cid, signal })
+  await fetchWithheld(pinning, cid, { signal })
 }
 
 function notSent(root: CID, block: CID, cause?: unknown): ExchangeError {

@@ -13,7 +13,7 @@ import { resolvePath } from '../../../content/files/read/resolve.ts'
 import type { Profile } from '../../../content/files/unixfs/profiles.ts'
 import { attributesOf, fileBlock, type Part } from '../../../content/files/unixfs/unixfs.ts'
 import type { Block } from '../../../core/block.ts'
-import { fetchWithheld, vouchForRef } from '../../ground/pins/withheld-blocks.ts'
+import { completeRef } from '../../ground/pins/withheld-blocks.ts'
 import { contentOf } from '../../ground/reading/content.ts'
 import { refusePrivateBlock } from '../../ground/reading/read-rules.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -91,8 +91,7 @@ export function copyIntoTree(
     const linksOf = (block: Block): CID[] => plainLinksOf(block).map((cid) => refuseLinked(deps, cid))
     await content.fetchDag(refuseLinked(deps, entry.cid), { linksOf, signal })
 
-    await vouchForRef(deps.pinning(), ref, { cid: entry.cid, signal })
-    await fetchWithheld(deps.pinning(), entry.cid, { signal })
+    await completeRef(deps.pinning(), ref, { cid: entry.cid, signal })
 
     await changeTree({ ...context, signal }, copy(entry, to, options))
   })

@@ -32,6 +32,11 @@ export function pathsOfPlace({ source, folderIds = [], names }: Place): ContentP
   return keys.map((key) => ({ root: { key: keyPrefix + key, modern: () => key, legacy: () => key }, path }))
 }
 
+/** For an absolute path outside shared folders. No name or label has the control character of its source. */
+export function placeOnDisk(path: string): Place {
+  return { source: '\tdisk', names: path.split(/[\\/]/).filter(Boolean) }
+}
+
 /** Undefined for a CID or an IPNS name. Without a `source`, the REF's first name is taken for it. */
 export function placeOf({ ref, source }: GivenRef): Place | undefined {
   const text = normalizeRef(ref)

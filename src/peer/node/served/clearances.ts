@@ -1,4 +1,4 @@
-// Keeps a new pin from making a withheld block public merely by linking to it. Such a block needs a *clearance*: its
+// Keeps a new pin or link from making a withheld block public merely by linking to it. Such a block needs a *clearance*: its
 // bytes have been written for a pin, by this machine's user or by the peer that sent them, or a request has named its
 // CID. A clearance serves nothing by itself, and ends when it is used or the process does.
 import type { CID } from 'multiformats/cid'
@@ -47,22 +47,23 @@ export class Clearances {
 
   /**
    * For a CID that a request to pin has named itself, with the `way` from there to the `target` of its path. It clears
-   * nothing below a root that is not withheld.
+   * nothing below a root that was never this peer's own.
    */
   async vouchFor(root: CID, { way, target, signal }: Abortable & { way: readonly CID[]; target: CID }): Promise<void> {
-    const { walking, withholdsAny, isWithheld, isOwn, isNamedByRule, prepared } = this.#deps
+    const { walking, withholdsAny, isOwn, isNamedByRule, prepared } = this.#deps
     await prepared()
-    if (!withholdsAny() || !isWithheld(root)) return
+    if (!withholdsAny() || this.#isPublic(root)) return
     if (!isOwn(root)) return this.noteSupplied(root)
     if (way.some(isNamedByRule)) return
 
     for (const cid of way) this.noteSupplied(cid)
-    await walkBlocks(walking, target, (cid) => void this.noteSupplied(cid), { skips: isNamedByRule, signal })
+    const skips = (node: CID): boolean => isNamedByRule(node) || this.#isPublic(node)
+    await walkBlocks(walking, target, (cid) => void this.noteSupplied(cid), { skips, signal })
   }
 
   /** The blocks below a stored root that lack a clearance. It reads only the nodes that no public root has. */
   async lackingBelow(root: CID, { signal }: Abortable): Promise<CID[]> {
-    const { walking, withholdsAny, isWithheld, isNamedByRule, covers, prepared } = this.#deps
+    const { walking, withholdsAny, isNamedByRule, prepared } = this.#deps
     await prepared()
     if (!withholdsAny()) return []
 
@@ -72,7 +73,7 @@ export class Clearances {
       if (this.isLacking(cid)) lacking.set(keyOfBlock(cid), cid)
     }
     const skips = (node: CID): boolean => {
-      if (!isNamedByRule(node)) return covers(node) && !isWithheld(node)
+      if (!isNamedByRule(node)) return this.#isPublic(node)
 
       denied.push(node)
       return true
@@ -84,5 +85,9 @@ export class Clearances {
       if (this.#cleared.size > 0) await walkBlocks(walking, node, (cid) => void this.end(cid), { signal })
 
     return [...lacking.values()]
+  }
+
+  #isPublic(node: CID): boolean {
+    return this.#deps.covers(node) && !this.#deps.isWithheld(node)
   }
 }

@@ -1,5 +1,6 @@
 // The blocks that an open peer withholds although it has them: those of links, and those of pins that have ended. A mark
-// outlasts its link or pin, and goes when its block has been collected. Each row has the block's CID first.
+// outlasts its link or pin, and goes when its block has been collected. The nodes of replaced versions are noted in the
+// same way, but stay served. Each row has the block's CID first.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
@@ -8,16 +9,18 @@ import { impliedBytes } from '../../../core/block.ts'
 import { type BufferedRows, rowOfBlock } from './rows.ts'
 import type { Mark } from './verdict.ts'
 
-export class Marks {
-  readonly #prefixes: Record<Mark, string> = { link: '', ended: 'ended/' }
-  readonly #rows: Record<Mark, BufferedRows>
-  /** A peer without marks of a kind pays nothing for them. */
-  readonly #mayHave: Record<Mark, boolean>
+type Kind = Mark | 'replaced'
 
-  /** `ended` are the rows of the index, so that a root's removal and its marks become durable together. */
-  constructor(rows: Record<Mark, BufferedRows>) {
-    this.#rows = rows
-    this.#mayHave = { link: this.#hasRows('link'), ended: this.#hasRows('ended') }
+export class Marks {
+  readonly #prefixes: Record<Kind, string> = { link: '', ended: 'ended/', replaced: 'replaced/' }
+  readonly #rows: Record<Kind, BufferedRows>
+  /** A peer without marks of a kind pays nothing for them. */
+  readonly #mayHave: Record<Kind, boolean>
+
+  /** Marks of pins are in the rows of the index, so that a root's removal and its marks become durable together. */
+  constructor({ links, index }: { links: BufferedRows; index: BufferedRows }) {
+    this.#rows = { link: links, ended: index, replaced: index }
+    this.#mayHave = { link: this.#hasRows('link'), ended: this.#hasRows('ended'), replaced: this.#hasRows('replaced') }
   }
 
   get isEmpty(): boolean {
@@ -29,7 +32,20 @@ export class Marks {
     return this.#has('ended', cid) ? 'ended' : undefined
   }
 
-  add(mark: Mark, cid: CID): void {
+  /** Whether the block was below a link or pin of this peer. */
+  wasOwn(cid: CID): boolean {
+    return this.of(cid) !== undefined || this.#has('replaced', cid)
+  }
+
+  /** From now on, the block of a link is withheld only like that of a removed pin. */
+  weaken(cid: CID): void {
+    if (!this.#has('link', cid)) return
+
+    this.add('ended', cid)
+    this.#rows.link.set(this.#rowOf('link', cid), undefined)
+  }
+
+  add(mark: Kind, cid: CID): void {
     // Whoever has such a CID has its bytes.
     if (impliedBytes(cid) || this.#has(mark, cid)) return
 
@@ -45,7 +61,7 @@ export class Marks {
   async forgetCollected(isStored: (cid: CID) => boolean, clock: Clock, options: Abortable): Promise<void> {
     const breaks = new Breaks(clock)
 
-    for (const mark of ['link', 'ended'] as const) {
+    for (const mark of ['link', 'ended', 'replaced'] as const) {
       for (const [row, value] of this.#rows[mark].below(this.#prefixes[mark])) {
         if (!isStored(CID.decodeFirst(value)[0])) this.#rows[mark].set(row, undefined)
         await breaks.due(options)
@@ -54,15 +70,15 @@ export class Marks {
     }
   }
 
-  #has(mark: Mark, cid: CID): boolean {
+  #has(mark: Kind, cid: CID): boolean {
     return this.#mayHave[mark] && this.#rows[mark].get(this.#rowOf(mark, cid)) !== undefined
   }
 
-  #hasRows(mark: Mark): boolean {
+  #hasRows(mark: Kind): boolean {
     return this.#rows[mark].below(this.#prefixes[mark]).some(() => true)
   }
 
-  #rowOf(mark: Mark, cid: CID): string {
+  #rowOf(mark: Kind, cid: CID): string {
     return this.#prefixes[mark] + rowOfBlock(cid)
   }
 }

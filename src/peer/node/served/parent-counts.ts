@@ -91,13 +91,13 @@ export class ParentCounts {
   }
 
   /** `onUnlisted` gets each block that has lost its last parent. */
-  async remove(root: CID, onUnlisted?: (cid: CID) => void): Promise<void> {
+  async remove(root: CID, onUnlisted: (cid: CID) => void = () => {}): Promise<void> {
     if (!this.isRoot(root)) return
 
     this.#deps.rows.set(`root/${rowOfNode(root)}`, undefined)
     const lower = (cid: CID): boolean => {
       const isLast = this.#count(cid, -1) === 0
-      if (isLast) onUnlisted?.(cid)
+      if (isLast) onUnlisted(cid)
       return isLast && cid.code !== codecs.raw
     }
 

@@ -91,6 +91,10 @@ export class PinFollower extends WakeableWorker {
     for (const name of store.pins.names(expiredRootPrefix)) await this.#apply([store.pins.kept(name)!, true])
   }
 
+  saveSoon(): void {
+    if (this.#saveDueMs === undefined) this.wake()
+  }
+
   status(): string {
     return this.#deps.rows.get(completeRow) ? 'all pins are indexed' : 'lists the blocks of all pins'
   }
@@ -142,7 +146,8 @@ export class PinFollower extends WakeableWorker {
       } finally {
         // The new root may have a node that cannot be read.
         if (root) this.#unreadDueMs = Math.min(this.#unreadDueMs, clock.monotonicMs() + unreadRetryMs)
-        if (this.#hasNotes || (served.hasUnsaved && this.#saveDueMs === undefined)) this.wake()
+        if (this.#hasNotes) this.wake()
+        else if (served.hasUnsaved) this.saveSoon()
       }
     }
     return {

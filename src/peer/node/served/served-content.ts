@@ -79,7 +79,7 @@ export class ServedContent implements AsyncDisposable {
     this.#walking = { ...deps, readable: store.readable, linksOf }
     this.#kind = this.#storedKind === 'publications' && isOpen ? 'pins' : this.#storedKind
 
-    this.#marks = new Marks({ link: this.#linkRows, ended: rows })
+    this.#marks = new Marks({ links: this.#linkRows, index: rows })
     this.#counts = new ParentCounts({
       rows,
       childrenOf: (node) => this.#childrenOf(node),
@@ -203,7 +203,10 @@ export class ServedContent implements AsyncDisposable {
       // The marks follow from the index, which a new or interrupted one may not have the root in.
       if (marksEnded && !this.#counts.isRoot(root)) await this.#counts.add(root)
 
-      await this.#counts.remove(root, marksEnded ? (cid) => this.#marks.add('ended', cid) : undefined)
+      await this.#counts.remove(root, (cid) => {
+        if (marksEnded) this.#marks.add('ended', cid)
+        else if (this.#kind === 'pins' && cid.code !== codecs.raw) this.#marks.add('replaced', cid)
+      })
       this.#takedowns?.withheld.release()
     })
   }
@@ -228,8 +231,8 @@ export class ServedContent implements AsyncDisposable {
 
   /** It leaves the index unsaved while a root is entering or leaving. */
   async save(): Promise<void> {
-    await this.#linkRows.flush()
     await this.#counts.saveIfWhole()
+    await this.#linkRows.flush()
   }
 
   async forgetCollected(options: Abortable): Promise<void> {
@@ -267,7 +270,7 @@ export class ServedContent implements AsyncDisposable {
 
     // A link that was made in a private network has no marks yet.
     for (const root of store.pins.names(linkRootPrefix).map((name) => store.pins.kept(name)!))
-      if (isOtherKind || this.#marks.of(root) !== 'link') await this.#markLink(root, {})
+      if (isOtherKind || !this.#marks.of(root)) await this.#markLink(root, {})
   }
 
   #markLink(root: CID, options: Abortable): Promise<void> {
@@ -287,7 +290,7 @@ export class ServedContent implements AsyncDisposable {
       withholdsAny: () => this.isOpen && (this.#kind === 'new pins' || !this.#marks.isEmpty || !denied().isEmpty),
       isWithheld: (cid) => denied().has(cid) || !this.isOffered(cid),
       isNamedByRule: (cid) => this.#takedowns?.rules.verdictOnBlock(cid) === 'denied',
-      isOwn: (cid) => denied().has(cid) || this.#marks.of(cid) !== undefined,
+      isOwn: (cid) => denied().has(cid) || this.#marks.wasOwn(cid),
       covers: (node) => this.#counts.covers(node),
       prepared: () => (this.isOpen ? this.prepared() : undefined),
     })
@@ -297,7 +300,11 @@ export class ServedContent implements AsyncDisposable {
     if (!this.isOpen) return
 
     if (isForLink) this.#marks.add('link', cid)
-    else if (isForPin || isUnpinned || isHeld) this.clearances.noteSupplied(cid)
+    if (isForPin || isUnpinned || isHeld) this.clearances.noteSupplied(cid)
+
+    // A write without a pin is public too, if it comes after the link.
+    if (!isForPin && (isUnpinned || isHeld)) this.#marks.weaken(cid)
+    if (this.hasUnsaved) this.#pins.saveSoon()
   }
 
   #noteListed(cid: CID): void {

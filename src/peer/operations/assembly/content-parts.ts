@@ -9,7 +9,6 @@ import { NamedPins } from '../../ground/pins/replace/named-pins.ts'
 import { PinReplacements } from '../../ground/pins/replace/replacements.ts'
 import { Reading } from '../../ground/reading/reading.ts'
 import { denyInValue } from '../../public/deny/later-versions.ts'
-import { denyInNamed } from '../../public/deny/name-versions.ts'
 import { IpnsKeys } from '../../public/ipns/keys.ts'
 import { PublicNames } from '../../public/ipns/public-names.ts'
 import { Dag } from '../dag.ts'
@@ -46,9 +45,7 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
     operations.run(options, (signal) => denyInValue({ store: readable, needOnline, clock, log }, name, value, signal))
   const keys = new IpnsKeys({ beforePublish, operations, reading, needOnline, publicNames, clock, random })
   const isOpen = (): boolean => needOnline().host.secrets() === undefined
-  const beforePin = (name: string, value: string, options: Abortable): Promise<void> =>
-    denyInNamed({ store: readable, operations, needOnline, clock, log }, name, value, options)
-  const namedPins = new NamedPins({ beforePin, store, readable, needOnline, pinning, clock, random, log })
+  const namedPins = new NamedPins({ store, readable, needOnline, pinning, clock, random, log })
   const names = peerNames({
     operations,
     setPinned: (name, value, options) =>

@@ -6,7 +6,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { Activities } from '../../../core/activities.ts'
 import { beforeSnapshot } from '../../findings/barrier.ts'
 import { Operations } from '../../ground/in-flight.ts'
-import { peerState } from '../../ground/peer-state.ts'
+import { type PeerState, peerState } from '../../ground/peer-state.ts'
 import { DamagedPins } from '../../ground/pins/damaged-pins.ts'
 import { LocalExpiry } from '../../ground/pins/local-expiry.ts'
 import { LocalRepair } from '../../ground/pins/local-repair.ts'
@@ -20,6 +20,7 @@ import { peerWait } from '../../health/wait/wait.ts'
 import type { Config } from '../../home/config.ts'
 import { OnlineLifecycle } from '../../node/online-lifecycle.ts'
 import { ServedContent } from '../../node/served/served-content.ts'
+import { denyInNamed } from '../../public/deny/name-versions.ts'
 import { Overview } from '../overview/overview.ts'
 import { PageLinks } from '../page-links.ts'
 import type { PeerBase, PeerPorts } from './base.ts'
@@ -46,7 +47,11 @@ export function assembleParts(given: PeerPorts, config: Config, backgroundPins: 
   const operations = new Operations()
   const isMember = (): boolean => clusterPins(state.pinning()) !== undefined
   const damagedPins = new DamagedPins({ store, linksOf, operations, isMember, clock, random, log })
-  const state = peerState({ store, servedContent, damagedPins, clock }, () => lifecycle)
+  const beforeNaming = async (name: string, value: string, options: Abortable): Promise<void> => {
+    const { online, needOnline } = state
+    if (online()) await denyInNamed({ store: ports.readable, operations, needOnline, clock, log }, name, value, options)
+  }
+  const state: PeerState = peerState({ store, servedContent, beforeNaming, damagedPins, clock }, () => lifecycle)
   const base: PeerBase = { ports, state, operations, activities: new Activities(clock) }
 
   const content = assembleContent(base)

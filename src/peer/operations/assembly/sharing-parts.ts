@@ -70,6 +70,7 @@ export function assembleSharing(
   const links: Links = new Links({
     store,
     servedContent: ports.servedContent,
+    pinning: state.pinning,
     operations,
     peer: lifecycle,
     needOnline,

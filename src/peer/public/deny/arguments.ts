@@ -10,7 +10,7 @@ import { quoted } from '../../../core/input/text.ts'
 import { limits } from '../../../core/limits.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRule, ruleFor } from '../../node/deny/format.ts'
-import { placeOf } from '../../node/deny/places.ts'
+import { placeOf, placeOnDisk } from '../../node/deny/places.ts'
 import type { Entry } from '../../node/deny/record.ts'
 import { isEmptyContent } from '../../node/deny/rule-group.ts'
 import { meaningOf as meaningAtGate } from '../../sharing/gate/argument.ts'
@@ -59,7 +59,7 @@ async function contentMeant(
   options: Options,
 ): Promise<Meaning> {
   const { cwd, signal } = options
-  const meaning = await meaningAtGate(deps, ref, { cwd, signal }).catch((error: unknown) => ({
+  const meaning = await meaningAtGate(deps, ref, { cwd, prefersRef: true, signal }).catch((error: unknown) => ({
     kind: 'refused' as const,
     error,
   }))
@@ -75,7 +75,10 @@ async function contentMeant(
   }
 
   const { outgoing } = meaning
-  return meaningOfTargets(outgoing.path, await targetsOfPath(deps, { path: outgoing.path, outgoing }, options))
+  const { path } = outgoing
+  const found = meaningOfTargets(path, await targetsOfPath(deps, { path, outgoing }, options))
+  if (outgoing.isFolder) found.entries.push({ kind: 'place', ...placeOnDisk(path), folderIds: undefined, ref: path })
+  return found
 }
 
 /** For a path that has been deleted or ignored since it was given out. Throws `refusal` for any other argument. */

@@ -1,8 +1,10 @@
 // An open peer serves the content of its names by CID too, and so applies later-versions.ts whenever one is set.
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
 import { Turns } from '../../../base/turns.ts'
 import { namePrefix, targetOf } from '../../../content/records/name-targets.ts'
+import { isName } from '../../../content/records/names.ts'
 import { parseRef } from '../../../core/ref.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import type { Online } from '../../node/online.ts'
@@ -12,10 +14,23 @@ type NamesDeps = VersionDeps & { operations: Operations }
 
 function deniedSources({ takedowns: { rules } }: Online['components']): Set<string> {
   const entries = [...rules.entries.values(), ...rules.ownEntries.values()]
-  return new Set(entries.flatMap(({ entry }) => (entry.kind === 'place' ? [entry.source] : [])))
+  return new Set(entries.flatMap(({ entry }) => (entry.kind === 'place' && isName(entry.source) ? [entry.source] : [])))
 }
 
-/** For a name's present or next value. */
+/** For a CID that is published in a cluster, and may be the present value of a name. */
+export async function denyInNamesAt(deps: VersionDeps, root: CID, signal: AbortSignal): Promise<void> {
+  const { components } = deps.needOnline()
+  await components.takedowns.ready({ signal })
+
+  for (const name of deniedSources(components)) {
+    const { value } = await components.names.get(name, { signal })
+    if (value === null || !targetOf(value)?.equals(root.toV1())) continue
+
+    await denyInVersion(deps, { ref: name, source: { name } }, parseRef(value.trim()), signal)
+  }
+}
+
+/** For the present or next value of a name or label. */
 export async function denyInNamed(deps: NamesDeps, name: string, value: string, options: Abortable): Promise<void> {
   const { isAlone, takedowns } = deps.needOnline().components
   if (!isAlone || takedowns.rules.isEmpty || !targetOf(value)) return

@@ -45,12 +45,13 @@ export async function whatIsStopped(
     const { kind, ref, root } = served
     if (await isAffected(deps, rules, served, options)) stopped.push({ kind, ref, cid: root.toString() })
   }
-  if (stopped.length > 0 || !deps.needOnline().components.isAlone) return stopped
+  const { isAlone, servedContent } = deps.needOnline().components
+  if (stopped.length > 0 || !isAlone) return stopped
 
   // An open peer also serves blocks that nothing pins.
   const named = singleRulesIn(entries).flatMap((rule) => (rule.kind === 'path' && !rule.isException && rule.cid) || [])
   return named
-    .filter((cid) => deps.readable.has(cid))
+    .filter((cid) => deps.readable.has(cid) && servedContent.isOffered(cid))
     .map((cid) => ({ kind: 'unpinned', ref: `${cid}`, cid: `${cid}` }))
 }
 

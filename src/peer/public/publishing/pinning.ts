@@ -1,5 +1,6 @@
 // Resolves the argument of `publish` (a REF or a local path) to a fixed CID through the gate, checks that all its
 // content may be public, and pins it. A *plain* folder is one that is not private.
+
 import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import type { Contents } from '../../../api/contents.ts'
@@ -17,6 +18,7 @@ import { NodeError } from '../../home/errors.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { SharingGate } from '../../sharing/gate/gate.ts'
 import { denyInVersion } from '../deny/later-versions.ts'
+import { denyInNamesAt } from '../deny/name-versions.ts'
 import { privateContent, publicLinks, storedContents } from './contents.ts'
 
 export interface PublicPinDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
@@ -67,6 +69,7 @@ export async function pinForPublishing(deps: PublicPinDeps, given: string, optio
     if (!hidden && !isPath && type === 'directory') requireNoHidden(given, contents)
 
     if (!dryRun) await denyInVersion(deps, passage.given, { root: cid, path: [] }, signal)
+    if (!dryRun && !isPath) await denyInNamesAt(deps, resolved.root, signal)
 
     const defaultLabel = argument.name ?? defaultLabelOf(ref)
     if (!dryRun) await pinContent(deps.pinning(), cid, { defaultLabel }, { dagBytes, tag: publicationTag, signal })

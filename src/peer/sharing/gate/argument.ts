@@ -38,6 +38,8 @@ export interface ArgumentOptions extends Abortable {
   cwd?: string | undefined
   /** The user has asked for hidden files. */
   hidden?: boolean | undefined
+  /** If a local path and a REF have the same content, the REF is meant. */
+  prefersRef?: boolean
 }
 
 /** Text that the user has spelled as a path: `/a`, `./a`, `../a`, `.` or `..`. */
@@ -118,7 +120,7 @@ async function chooseMeaning(
   { reading }: ArgumentDeps,
   given: string,
   local: Meaning,
-  { hidden, signal }: ArgumentOptions,
+  { hidden, prefersRef, signal }: ArgumentOptions,
 ): Promise<Meaning> {
   const noting = notingFolder()
   const { restrict } = noting
@@ -132,6 +134,7 @@ async function chooseMeaning(
       local.kind === 'files'
         ? await isSameContent(content, found, local.outgoing, { signal })
         : found.cid.equals(await cidOf(reading, local, { signal }))
+    if (isSame && prefersRef) return { kind: 'ref', ref: given }
     // The stored content may lack the hidden files.
     if (isSame && hidden) return local
     // Another folder that has the same files now may get others later, which a link would show.

@@ -1,11 +1,13 @@
 // Fetches the content that a link shows, and keeps it on this machine under a root of its own. Garbage collection then
 // leaves it alone, and the link works while other machines are offline.
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { isLocalFailure, loggedUnlessAborted } from '../../../base/failures.ts'
 import type { Setback } from '../../../base/setbacks.ts'
+import { completeRef } from '../../ground/pins/withheld-blocks.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Admitted, Selected } from '../gate/gate.ts'
 import type { Link } from './link-table.ts'
@@ -23,7 +25,7 @@ interface FetchedContent {
   describe: Selected['describe']
 }
 
-type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'servedContent' | 'log'>
+type ContentDeps = Pick<LinksDeps, 'gate' | 'store' | 'servedContent' | 'pinning' | 'log'>
 
 export class LinkContent {
   readonly #deps: ContentDeps
@@ -111,6 +113,7 @@ export class LinkContent {
       const isAlreadyKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
       if (!isAlreadyKept) {
         await content.fetchDag(cid, { signal })
+        await completeRef(this.#deps.pinning(), resolved, { cid, signal })
         await this.#deps.servedContent.withhold(cid, { signal })
       }
 

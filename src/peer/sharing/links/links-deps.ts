@@ -1,5 +1,6 @@
 // The dependencies of links.ts and its parts: the store, the gate that resolves what a link shows, and the ways in
 // which visitors reach this machine. It has only types.
+
 import type { LinkInfo } from '../../../api/links.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -8,6 +9,7 @@ import type { Pins } from '../../../content/pins/pins.ts'
 import type { Store } from '../../../content/store/open.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Operations } from '../../ground/in-flight.ts'
+import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import type { Online } from '../../node/online.ts'
 import type { ServedContent } from '../../node/served/served-content.ts'
 import type { SharingGate } from '../gate/gate.ts'
@@ -18,6 +20,7 @@ import type { ReceivingDeps } from './receiving.ts'
 export interface LinksDeps extends ReceivingDeps {
   store: Pick<Store, 'table' | 'pins' | 'has'>
   servedContent: Pick<ServedContent, 'withhold'>
+  pinning: () => PinningDeps
   gate: Pick<SharingGate, 'admit' | 'read' | 'viewOf'>
   operations: Operations
   needOnline: () => Online

@@ -248,3 +248,50 @@ test("an edit of a stranger's directory that was set as the file tree does not p
   await assert.rejects(treeOf(client).files('mkdir?arg=/new'), { message: /is not public/ })
   assert.deepEqual(givenOf(peer, 'secret'), [])
 })
+
+test('a replaced version can be pinned again after its successor is removed', async (t) => {
+  const { peer } = await started(t)
+  const first = await addFiles(peer, ['shared', 'old'])
+  await peer.pinRemove(await addFiles(peer, ['shared', 'new'], { replaces: first }))
+  assert.deepEqual(givenOf(peer, 'shared', 'old', 'new'), ['old'])
+
+  await peer.pinAdd(first)
+  assert.deepEqual(givenOf(peer, 'shared', 'old', 'new'), ['shared', 'old'])
+})
+
+test("an unpinned write makes a link's file public only if it comes after the link", async (t) => {
+  const settings = { ...open, gateway: '127.0.0.1:0' }
+  const { peer, start } = await started(t, settings)
+  for (const text of ['before', 'after']) await peer.links.create(await addText(peer, text, { pin: false }))
+  await addText(peer, 'after', { pin: false })
+  assert.deepEqual(givenOf(peer, 'before', 'after'), ['after'])
+
+  await peer.close()
+  assert.deepEqual(givenOf(await start('peer', settings), 'before', 'after'), ['after'])
+})
+
+test('links and pins that have ended in private are not served after a switch to the open network', async (t) => {
+  const { peer, start, path } = await started(t, { gateway: '127.0.0.1:0' })
+  await writeFile(path('file'), 'linked')
+  await peer.links.remove((await peer.links.create(path('file'))).url)
+  await peer.pinRemove(await addText(peer, 'removed'), { now: true })
+  await addText(peer, 'unpinned', { pin: false })
+  await until('the pin is released', () => !isPinned(peer, `${rawBlock('removed').cid}`))
+  await peer.close()
+
+  const opened = await start('peer', { ...open, yes: true })
+  const stored = ['linked', 'removed', 'unpinned'].filter((text) => storeOf(opened).has(rawBlock(text).cid))
+  assert.deepEqual(givenOf(opened, ...stored), ['unpinned'])
+})
+
+test('a denied directory of a label stays denied in the next pin with that label', async (t) => {
+  const { peer, path } = await started(t)
+  await mkdir(path('web/bad'), { recursive: true })
+  for (const name of ['web/good', 'web/bad/old']) await writeFile(path(name), name)
+  await peer.add(path('web'))
+  await peer.deny.add('ref:web/bad')
+
+  await writeFile(path('web/bad/new'), 'web/bad/new')
+  await peer.add(path('web'))
+  assert.deepEqual(givenOf(peer, 'web/good', 'web/bad/old', 'web/bad/new'), ['web/good'])
+})

@@ -96,6 +96,12 @@ export const waysIn = {
     isLasting: true,
     run: ({ client, bait }) => client.pins('POST', '', { cid: `${bait.cid}` }),
   },
+  'link, and then pin add': {
+    async run({ owner, bait, signal }) {
+      await owner.links.create(`${bait.cid}`, { signal })
+      await owner.pinAdd(`${bait.cid}`, { signal })
+    },
+  },
   get: { isStored: true, run: ({ owner, bait, output }) => owner.get(`${bait.cid}`, { output }) },
   cat: { isStored: true, run: ({ owner, bait }) => buffer(owner.cat(`${bait.cid}/file`)) },
   'the blockstore': { isStored: true, run: ({ owner, bait }) => owner.blockstore.put(bait.cid, bait.bytes) },

@@ -88,6 +88,34 @@ test('a path outside shared folders reaches its snapshots, also after it has cha
   assert.equal(storeOf(owner).usage().blocks, blocks)
 })
 
+test('a denied directory on the disk, or of a name, stays denied when its next version is published', async () => {
+  write({ 'plain/good.txt': 'plain good', 'plain/bad/a.txt': 'plain a', 'named/bad/a.txt': 'named a' })
+  await owner.names.set('edition', (await owner.add(at('named'), { label: 'first' })).cid)
+  await owner.deny.add([at('plain/bad'), 'ref:edition/bad'])
+  write({ 'plain/bad/b.txt': 'plain b', 'named/bad/b.txt': 'named b' })
+
+  const plain = await published(at('plain'))
+  assert.deepEqual(await statuses(`${plain}/good.txt`, `${plain}/bad/a.txt`), [200, 404])
+  await assert.rejects(owner.links.create(at('plain/bad')), { code: 'CONTENT_DENIED' })
+
+  const { cid } = await owner.add(at('named'), { label: 'second' })
+  await owner.names.set('edition', cid)
+  assert.deepEqual(await statuses(`${await published(cid)}/bad/a.txt`), [410])
+
+  await owner.deny.remove(at('plain/bad'))
+  assert.deepEqual(await statuses(`${await published(at('plain'))}/bad/a.txt`), [200])
+})
+
+test('a folder is meant although the working directory has an equal copy of it', async () => {
+  await share('copied', { 'bad/a.txt': 'a' })
+  const url = await linked('ref:copied')
+  write({ 'elsewhere/copied/bad/a.txt': 'a in copied' })
+
+  await owner.deny.add('copied/bad', { cwd: at('elsewhere') })
+  await share('copied', { 'bad/b.txt': 'b' })
+  assert.deepEqual(await statuses(`${url}/bad/b.txt`), [410])
+})
+
 test('a private folder is refused by its local path too', async () => {
   write({ 'outer/diary/day.txt': 'private' })
   await owner.folders.share(at('outer/diary'), { private: true, yes: true })

@@ -47,12 +47,6 @@ interface NamingOptions {
 
 type WriteOptions = PinRequestOptions & KeyOptions & LongOptions & NamingOptions
 
-interface NamedPinsDeps extends SuccessorDeps {
-  /** Applies takedowns to a name's next value, before a pin makes that public. */
-  beforePin(name: string, value: string, options: Abortable): Promise<void>
-  random: Random
-}
-
 interface Named {
   written: NameInfo
   pinned: PinInfo
@@ -87,11 +81,11 @@ function unknownIfUnanswered(error: unknown): 'unknown' {
 
 export class NamedPins {
   readonly pending: Retries<NameWrite>
-  readonly #deps: NamedPinsDeps
+  readonly #deps: SuccessorDeps & { random: Random }
   /** Outside a cluster: keeps a release from coming between the pinning of a root and its naming. */
   readonly #rootTurns = new TurnsByKey<string>()
 
-  constructor(deps: NamedPinsDeps) {
+  constructor(deps: SuccessorDeps & { random: Random }) {
     this.#deps = deps
     this.pending = new Retries({
       name: 'pins of names',
@@ -132,7 +126,7 @@ export class NamedPins {
   async set(name: string, { root, value }: { root: CID; value: string }, options: WriteOptions): Promise<Named> {
     const { names } = requireRecords(this.#deps.needOnline().components)
     const { ifVersion, signal } = options
-    await this.#deps.beforePin(name, value, { signal })
+    await this.#deps.pinning().beforeNaming?.(name, value, { signal })
 
     for (let attempt = 1; ; attempt++) {
       const before = await names.current(name, { ifVersion, signal })
