@@ -32,9 +32,12 @@ export function pathsOfPlace({ source, folderIds = [], names }: Place): ContentP
   return keys.map((key) => ({ root: { key: keyPrefix + key, modern: () => key, legacy: () => key }, path }))
 }
 
-/** For an absolute path outside shared folders. No name or label has the control character of its source. */
+/** No name or label has its control character. */
+export const diskSource = '\tdisk'
+
+/** For an absolute path outside shared folders. */
 export function placeOnDisk(path: string): Place {
-  return { source: '\tdisk', names: path.split(/[\\/]/).filter(Boolean) }
+  return { source: diskSource, names: path.split(/[\\/]/).filter(Boolean) }
 }
 
 /** Undefined for a CID or an IPNS name. Without a `source`, the REF's first name is taken for it. */

@@ -1,4 +1,5 @@
 // The operations on takedowns. Each entry is a record that only admins may write; src/peer/node/deny applies them.
+
 import { createReadStream } from 'node:fs'
 import { basename } from 'node:path'
 import * as commands from '../../../advice/commands.ts'
@@ -26,6 +27,7 @@ import { NodeError } from '../../home/errors.ts'
 import { parseRule } from '../../node/deny/format.ts'
 import { denyLimits } from '../../node/deny/limits.ts'
 import { groupOf } from '../../node/deny/own-rules.ts'
+import { diskSource } from '../../node/deny/places.ts'
 import { type DatedEntry, denyPrefix, type Entry, entryOf, idOf } from '../../node/deny/record.ts'
 import { rootOfCid } from '../../node/deny/roots.ts'
 import { singleRulesIn } from '../../node/deny/rule-group.ts'
@@ -261,6 +263,7 @@ function deniedCidOf(entry: Entry) {
 function infoOf({ id, entry, sinceMs }: Listed): DenyEntry {
   const common = { since: timeOf(sinceMs), ...(groupOf(id) !== '' && { local: true }) }
   if (entry.kind === 'list') return { ref: entry.name, cid: entry.cid.toString(), rules: entry.rules, ...common }
+  if (entry.kind === 'place' && entry.source === diskSource) return { ref: entry.ref, rule: entry.ref, ...common }
   if (entry.kind === 'place')
     return { ref: entry.ref, rule: refPrefix + [entry.source, ...entry.names].join('/'), ...common }
 

@@ -102,6 +102,7 @@ test('a denied directory on the disk, or of a name, stays denied when its next v
   await owner.names.set('edition', cid)
   assert.deepEqual(await statuses(`${await published(cid)}/bad/a.txt`), [410])
 
+  assert.ok((await Array.fromAsync(owner.deny.list(), ({ rule }) => rule)).includes(at('plain/bad')))
   await owner.deny.remove(at('plain/bad'))
   assert.deepEqual(await statuses(`${await published(at('plain'))}/bad/a.txt`), [200])
 })
