@@ -9,6 +9,7 @@ import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { ExchangeError } from '../../../../src/network/exchange/errors.ts'
 import { Session } from '../../../../src/network/exchange/fetch-session.ts'
 import { Home } from '../../../../src/peer/home/home.ts'
+import { PinFollower } from '../../../../src/peer/node/served/pin-follower.ts'
 import { openPeer } from '../../../../src/peer/operations/open.ts'
 import { serve, treeOf } from '../../../interfaces/kubo/client.ts'
 import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
@@ -128,6 +129,9 @@ test('a pin that is removed without a running peer, or just before a crash, is w
   await again.pinRemove(crashed)
   await again.close()
   await cp(path('peer'), path('copy'), { recursive: true })
+
+  // The start itself must see to it, and not the work in the background.
+  t.mock.method(PinFollower.prototype, 'step', async () => ({ next: 'never' }))
   assert.deepEqual(givenOf(await start('copy', open), 'offline', 'shared', 'crashed'), ['shared'])
 })
 

@@ -12,16 +12,29 @@ import { MemoryTable } from '../../../twins/table.ts'
 
 const cidOf = (name, code = codecs.dagCbor) => Block.of(code, Buffer.from(`${name}`)).cid
 
-function indexOver(table, childrenOf) {
+/** A clock under which a change pauses after every step, until the scheduler lets it go on. */
+function pausingClock(scheduler) {
+  let nowMs = 0
+  const timer = (_ms, fire) => {
+    void scheduler.schedule(Promise.resolve()).then(fire)
+    return () => {}
+  }
+  return { monotonicMs: () => (nowMs += 1_000), timer }
+}
+
+function indexOver(table, childrenOf, clock = systemClock) {
   const rows = new BufferedRows(table)
   const closed = new AbortController().signal
-  return new ParentCounts({ rows, childrenOf, onListed() {}, closed, clock: systemClock, log: silentLog })
+  return new ParentCounts({ rows, childrenOf, onListed() {}, closed, clock, log: silentLog })
 }
 
 test('overlapping changes leave the blocks of the remaining roots, and no rows after the last', async () => {
   const size = 8
   const dags = fc.array(fc.array(fc.nat(size - 1), { maxLength: 4 }), { minLength: size, maxLength: size })
-  const changes = fc.array(fc.record({ root: fc.nat(size - 1), adds: fc.boolean(), saves: fc.boolean() }))
+  const changes = fc.array(fc.record({ root: fc.nat(size - 1), adds: fc.boolean(), saves: fc.boolean() }), {
+    minLength: 16,
+    maxLength: 32,
+  })
 
   await fc.assert(
     fc.asyncProperty(dags, changes, fc.scheduler(), async (dag, changes, scheduler) => {
@@ -29,11 +42,12 @@ test('overlapping changes leave the blocks of the remaining roots, and no rows a
       const below = (at) => dag[at].filter((child) => child > at)
       const childrenOf = async (node) => below(nodes.findIndex((cid) => cid.equals(node))).map((at) => nodes[at])
       const table = new MemoryTable()
-      const index = indexOver(table, scheduler.scheduleFunction(childrenOf))
+      const index = indexOver(table, scheduler.scheduleFunction(childrenOf), pausingClock(scheduler))
 
       const turns = new TurnsByKey()
       const roots = new Set()
       const running = changes.map(async ({ root, adds, saves }) => {
+        await scheduler.schedule(Promise.resolve())
         roots[adds ? 'add' : 'delete'](root)
         await turns.run(root, () => (adds ? index.add(nodes[root]) : index.remove(nodes[root])))
         if (saves) await index.saveIfWhole()
@@ -54,6 +68,7 @@ test('overlapping changes leave the blocks of the remaining roots, and no rows a
       await reopened.saveIfWhole()
       assert.deepEqual([...table.range({})], [])
     }),
+    { numRuns: 500 },
   )
 })
 
