@@ -126,3 +126,21 @@ test('rows that were saved in the middle of a change are known as partial, and c
   await reopened.saveIfWhole()
   assert.deepEqual([...table.range({})], [])
 })
+
+test('a node stays whole if another root takes it over in the middle of its removal', async () => {
+  const [old, node, leaf] = [cidOf('old'), cidOf('node'), cidOf('leaf', codecs.raw)]
+  const childrenOf = async (cid) => (cid.equals(old) ? [node] : [leaf])
+  let pause = Promise.resolve()
+  const index = indexOver(new MemoryTable(), childrenOf, pausingClock({ schedule: () => pause }))
+  await index.add(old)
+
+  const resumed = Promise.withResolvers()
+  pause = resumed.promise
+  const removing = index.remove(old)
+  pause = Promise.resolve()
+  await index.add(node)
+  resumed.resolve()
+  await removing
+
+  assert.deepEqual([index.has(old), index.has(node), index.has(leaf)], [false, true, true])
+})
