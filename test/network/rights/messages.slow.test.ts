@@ -27,6 +27,7 @@ import { mergeConfig, readSettings } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { KeyUploads } from '../../../src/peer/kubo/deploy/uploads.ts'
 import { realEnvironment } from '../../../src/peer/node/environment.ts'
+import { ServedContent } from '../../../src/peer/node/served/served-content.ts'
 import { isExposedAt } from '../../../src/peer/node/zone-risk.ts'
 import { publishingProtocol } from '../../../src/peer/public/publishing/reports.ts'
 import { bytesOf, Cluster, eventually, MiB, proven } from '../../twins/cluster.ts'
@@ -59,8 +60,12 @@ async function bare(machine) {
   const local = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   const config = mergeConfig(local, await readSettings(home))
   const environment = { ...realEnvironment(home, systemRandom), alerts: realAlertPorts({ hasDesktop: false }) }
+  const servedContent = scope.use(new ServedContent({ ...deps, store }, { isOpen: false }))
   return scope.use(
-    await environment.openOnline({ ...deps, environment, served, store, pieces, readable: store.readable }, config),
+    await environment.openOnline(
+      { ...deps, environment, served, servedContent, store, pieces, readable: store.readable },
+      config,
+    ),
   )
 }
 
