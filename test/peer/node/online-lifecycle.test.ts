@@ -88,7 +88,14 @@ test('a peer that leaves deletes all its cluster state', async () => {
   const { files, tables } = await planLeave(homeOf('leaver'))
   assert.equal(files['cluster.key'], null)
   // The names in existing homes.
-  assert.deepEqual(tables, { members: [], records: [], replicas: [], rejoin: [], departure: [['left', 'AQ==']] })
+  assert.deepEqual(tables, {
+    members: [],
+    records: [],
+    replicas: [],
+    rejoin: [],
+    departure: [['left', 'AQ==']],
+    'deny-keeping': [['due', 'AQ==']],
+  })
 })
 
 test('concurrent joins, rotations and changes of settings run one at a time', async () => {
