@@ -1,6 +1,7 @@
 // Every command that takes the name of a machine knows it as soon as that machine has joined, on any member.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { abortable } from '../../../src/base/abort.ts'
 import { MachineNameSync } from '../../../src/peer/node/machines.ts'
 import { clusterOf, memberAt } from '../../twins/cluster.ts'
 
@@ -28,7 +29,8 @@ test('a machine can be named right after it has joined, before it has published 
     const machine = await cluster.start(name)
     const commandBegun = Promise.withResolvers()
     published.mock.mockImplementation(function (signal) {
-      return commandBegun.promise.then(() => step.call(this, signal))
+      // A join stops the machine's workers, and waits for a step that has begun.
+      return abortable(commandBegun.promise, signal).then(() => step.call(this, signal))
     })
     await machine.peer.join((await inviter.peer.invite()).line)
     const answer = command(name, machine.id)
