@@ -34,6 +34,8 @@ const provided = object({
 })
 export type Provided = TypeOf<typeof provided>
 
+const linked = optional(flag('also publish private content that an imported CAR links to without containing it'))
+
 export const publishingOperations = {
   publish: operation({
     path: 'publish',
@@ -44,6 +46,7 @@ export const publishingOperations = {
     options: {
       cwd,
       hidden,
+      linked,
       dryRun: optional(flag('publish nothing, and only return the CID and the `contents`')),
       ifCid: optional(cidText('refuse unless the content has this CID, such as that of a dry run')),
     },
@@ -60,6 +63,7 @@ export const publishingOperations = {
     options: {
       cwd,
       hidden,
+      linked,
       dryRun: optional(flag('publish nothing, and only return the CIDs and the `contents`')),
       ifCids: optional(list(cidText(), 'for each REF, the CID that its content must have')),
     },

@@ -19,6 +19,7 @@ export const registerPublish: Register = (parent) => {
     flags: [
       ['--list', 'list the published content, and how many members serve it'],
       ['--hidden', 'include names that begin with a dot; .well-known is always included'],
+      ['--linked', 'include private content that an imported CAR only links to'],
       ['--yes', 'do not ask in a terminal'],
     ],
     examples: [
@@ -37,10 +38,10 @@ export const registerPublish: Register = (parent) => {
       await using peer = await context.runningPeer()
       const on = { peer, output: context.output, signal: context.signal }
       const mustAsk = flags.yes !== true && process.stdin.isTTY && process.stderr.isTTY
-      const hidden = flags.hidden === true || undefined
+      const terms = { mustAsk, hidden: flags.hidden === true || undefined, linked: flags.linked === true || undefined }
       if (ref === undefined) await list(on)
-      else if (refs.length === 1) await publish(on, ref, { mustAsk, hidden })
-      else await publishAll(on, refs, { mustAsk, hidden })
+      else if (refs.length === 1) await publish(on, ref, terms)
+      else await publishAll(on, refs, terms)
     },
   })
 
@@ -86,7 +87,9 @@ async function publishedCidOf({ peer, signal }: OnPeer, given: string): Promise<
   for (const hidden of [undefined, true]) {
     if (matches.length > 0 || all.length === 0) break
 
-    const now = await peer.publish(given, { ...cwdFor(given), hidden, dryRun: true, signal }).catch(useFallback)
+    const now = await peer
+      .publish(given, { ...cwdFor(given), hidden, linked: true, dryRun: true, signal })
+      .catch(useFallback)
     presentCid ??= now?.cid
     matches = all.filter(({ cid, ref }) => cid === now?.cid || ref === now?.ref)
   }
@@ -100,11 +103,12 @@ async function publishedCidOf({ peer, signal }: OnPeer, given: string): Promise<
 interface Terms {
   mustAsk: boolean
   hidden: boolean | undefined
+  linked: boolean | undefined
 }
 
-async function publish(on: OnPeer, ref: string, { mustAsk, hidden }: Terms): Promise<void> {
+async function publish(on: OnPeer, ref: string, { mustAsk, ...included }: Terms): Promise<void> {
   const { peer, output, signal } = on
-  const options = { ...cwdFor(ref), hidden, signal, onProgress: output.progress }
+  const options = { ...cwdFor(ref), ...included, signal, onProgress: output.progress }
 
   const listed = mustAsk ? await peer.publish(ref, { ...options, dryRun: true }) : undefined
   if (listed) await confirm(on, [{ ref, published: listed }])
@@ -122,10 +126,10 @@ async function publish(on: OnPeer, ref: string, { mustAsk, hidden }: Terms): Pro
 }
 
 /** Publishes as many as it can, and then throws ADD_INCOMPLETE if any is left. */
-async function publishAll(on: OnPeer, refs: string[], { mustAsk, hidden }: Terms): Promise<void> {
+async function publishAll(on: OnPeer, refs: string[], { mustAsk, ...included }: Terms): Promise<void> {
   const { peer, output, signal } = on
   const cwd = refs.map(cwdFor).find((each) => each.cwd !== undefined)
-  const options = { ...cwd, hidden, signal, onProgress: output.progress }
+  const options = { ...cwd, ...included, signal, onProgress: output.progress }
 
   const listed = mustAsk ? await succeeded(output, peer.publishAll(refs, { ...options, dryRun: true })) : undefined
   if (listed?.length) await confirm(on, listed)

@@ -1,5 +1,6 @@
 // Gives components the state of a peer that changes while it runs: its settings, and its online part, which is opened
 // again when the peer joins another cluster. Components therefore hold these functions, and never keep their results.
+
 import { DagSizes } from '../../content/files/read/dag-sizes.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import type { Config } from '../home/config.ts'
@@ -9,6 +10,7 @@ import { requireMember, requireRecords } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { PinningDeps } from './pins/pinning-deps.ts'
+import { UnsentLinks } from './pins/unsent-links.ts'
 
 export interface PeerState {
   /** The settings in force. */
@@ -35,6 +37,7 @@ export function peerState(
   lifecycle: () => OnlineLifecycle,
 ): PeerState {
   const sizes = new DagSizes()
+  const unsentLinks = new UnsentLinks(parts.store)
   const config = (): Config => lifecycle().config
   const online = (): Online | undefined => lifecycle().online
   const needOnline = (): Online => lifecycle().need()
@@ -47,7 +50,7 @@ export function peerState(
     needRecords: () => requireRecords(needOnline().components),
     needFolders: () => requireFolders(needOnline()),
     follow: (attach) => lifecycle().follow(attach),
-    pinning: () => ({ ...parts, sizes, components: online()?.components, copies: config().copies }),
+    pinning: () => ({ ...parts, sizes, unsentLinks, components: online()?.components, copies: config().copies }),
     collectSoon: () => online()?.collectSoon(),
   }
 }

@@ -43,7 +43,7 @@ export interface RpcDeps
   ipnsKeys: Pick<IpnsKeys, 'create' | 'import' | 'rename'>
   publishing: Pick<
     Publishing,
-    'publishSupplied' | 'isPublished' | 'end' | 'release' | 'publicationWith' | 'awaitServed'
+    'publishSupplied' | 'isPublished' | 'end' | 'release' | 'findUnpublished' | 'awaitServed'
   >
   deploys: DeployCalls
   /** Throws NO_PEER. */

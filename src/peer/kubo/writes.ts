@@ -5,7 +5,6 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { discardingWriter } from '../../content/files/add/add.ts'
 import { addUpload, type UploadEntry, type UploadOptions } from '../../content/files/add/upload.ts'
-import { importCar } from '../../content/files/read/car.ts'
 import { unixfsV0 } from '../../content/files/unixfs/profiles.ts'
 import { transcode } from '../../content/files/unixfs/transcode.ts'
 import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
@@ -18,6 +17,7 @@ import { requireUnnamed } from '../ground/names/names.ts'
 import { pinMeantBy } from '../ground/pins/pin-of-ref.ts'
 import { defaultLabelOf, ipnsRefIn, type PinRequestOptions } from '../ground/pins/pin-request.ts'
 import { keepWayTo, resolveWithParents } from '../ground/pins/pinned-path.ts'
+import { shareUnsentLinks } from '../ground/pins/pinning-deps.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
 import { vouchForRef } from '../ground/pins/withheld-blocks.ts'
@@ -163,19 +163,20 @@ export function importCars(
     const distinctRoots = new Map<string, CID>()
     const deployment = context.deps.deploys.of({ ...context, signal })
 
-    for await (const car of cars) {
-      const { roots, blocks, sizeBytes } = await importCar(
-        { writer, onBlock: deployment?.sent.bind(deployment) },
-        car,
-        { signal },
-      )
-      for (const root of roots) {
-        distinctRoots.set(root.toString(), root)
-        requireWithinLimit(distinctRoots.size, 'roots')
+    const pinning = context.deps.pinning()
+    await pinning.unsentLinks.during({}, async (imports) => {
+      for await (const car of cars) {
+        const onBlock = deployment?.sent.bind(deployment)
+        const { roots, blocks, sizeBytes } = await imports.importCar({ writer, onBlock }, car, { signal })
+        for (const root of roots) {
+          distinctRoots.set(root.toString(), root)
+          requireWithinLimit(distinctRoots.size, 'roots')
+        }
+        result.blocks += blocks
+        result.sizeBytes += sizeBytes
       }
-      result.blocks += blocks
-      result.sizeBytes += sizeBytes
-    }
+    })
+    await shareUnsentLinks(pinning, { signal })
 
     await writer.flush({ signal })
     await deployment?.finish()

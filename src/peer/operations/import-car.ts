@@ -6,7 +6,6 @@ import type { CID } from 'multiformats/cid'
 import type { Imported, ImportOptions } from '../../api/content.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { importCar } from '../../content/files/read/car.ts'
 import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { endingAtTotal } from '../../core/progress.ts'
 import { counted } from '../../core/units.ts'
@@ -15,7 +14,7 @@ import type { DeployOptions } from '../ground/pins/deployment.ts'
 import { unpinnedNote, withNote } from '../ground/pins/pin-notes.ts'
 import { requireNoPinOptions, requireValidPinRequest } from '../ground/pins/pin-request.ts'
 import { copiesAdded } from '../ground/pins/pin-results.ts'
-import type { PinningDeps } from '../ground/pins/pinning-deps.ts'
+import { type PinningDeps, shareUnsentLinks } from '../ground/pins/pinning-deps.ts'
 import { pinContent } from '../ground/pins/pins.ts'
 import type { PinReplacements } from '../ground/pins/replace/replacements.ts'
 import { waitForCopies } from '../ground/pins/wait-for-copies.ts'
@@ -86,10 +85,10 @@ async function storeRoots(
   await using writer = deps.store.writer(lease)
 
   const onBlock = given.deployment?.sent.bind(given.deployment)
-  const { roots, blocks, sizeBytes } = await importCar({ writer: limited(writer, options), onBlock }, car, {
-    signal,
-    onProgress,
-  })
+  const { roots, blocks, sizeBytes } = await deps.pinning.unsentLinks.during(options, (imports) =>
+    imports.importCar({ writer: limited(writer, options), onBlock }, car, { signal, onProgress }),
+  )
+  await shareUnsentLinks(deps.pinning, { signal })
   if (options.replaces !== undefined && roots.length !== 1)
     throw new NodeError('REQUEST_INVALID', `only a CAR with one root can replace a pin; this one has ${roots.length}`)
   await writer.flush({ signal })

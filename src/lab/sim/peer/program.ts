@@ -16,6 +16,7 @@ import { Operations } from '../../../peer/ground/in-flight.ts'
 import { DamagedPins } from '../../../peer/ground/pins/damaged-pins.ts'
 import type { PinningDeps } from '../../../peer/ground/pins/pinning-deps.ts'
 import { pinContent } from '../../../peer/ground/pins/pins.ts'
+import { UnsentLinks } from '../../../peer/ground/pins/unsent-links.ts'
 import { waitForCopies } from '../../../peer/ground/pins/wait-for-copies.ts'
 import { assemble, type Components } from '../../../peer/node/assemble.ts'
 import { leaveCluster } from '../../../peer/node/leave-cluster.ts'
@@ -289,6 +290,7 @@ export class PeerProgram implements Leaving {
       store: this.store,
       servedContent: this.components.servedContent,
       sizes: this.#sizes,
+      unsentLinks: new UnsentLinks(this.store),
       damagedPins: this.#damagedPins,
       components: this.components,
       clock: this.#clock,

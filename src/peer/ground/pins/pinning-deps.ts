@@ -10,6 +10,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { Components } from '../../node/assemble.ts'
 import type { ServedContent } from '../../node/served/served-content.ts'
 import type { DamagedPins } from './damaged-pins.ts'
+import type { UnsentLinks } from './unsent-links.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table' | 'whole' | 'lease' | 'writer' | 'quota'>
@@ -17,6 +18,7 @@ export interface PinningDeps {
   /** Applies takedowns to the next value of a name or label, before a pin makes that public. */
   beforeNaming?: (name: string, value: string, options: Abortable) => Promise<void>
   sizes: DagSizes
+  unsentLinks: UnsentLinks
   damagedPins: DamagedPins
   components: Components | undefined
   clock: Clock
@@ -27,6 +29,11 @@ export interface PinningDeps {
 /** The cluster's pins; undefined if this peer is offline or not a member. */
 export function clusterPins({ components }: PinningDeps): Pins | undefined {
   return components?.members.standing === 'member' ? components.pins : undefined
+}
+
+/** Tells the cluster of the unsent links that imports have noted. */
+export async function shareUnsentLinks({ unsentLinks, components }: PinningDeps, options: Abortable): Promise<void> {
+  if (components?.members.standing === 'member') await unsentLinks.share(components.records, options)
 }
 
 /** Counts the members that can hold copies, other than `except`. */

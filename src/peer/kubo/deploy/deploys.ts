@@ -1,5 +1,6 @@
 // What a deploy key does beyond an ordinary key: it publishes what it pins, as far as foreign-block.ts allows, and ends
 // its own publications. Kubo's RPC, the Pinning Service API and the remote API all come here.
+
 import { CID } from 'multiformats/cid'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
@@ -8,9 +9,10 @@ import { pinsetOf } from '../../ground/pins/pinset.ts'
 import type { Replacement } from '../../ground/pins/replace/jobs.ts'
 import type { Obstacle } from '../../ground/pins/replace/retries.ts'
 import { NodeError } from '../../home/errors.ts'
+import { visitBlocks } from '../../public/publishing/unpublished.ts'
 import type { Caller, DeployCall, DeployCalls, RpcDeps } from '../deps.ts'
 import { rpcLimits } from '../limits.ts'
-import { findForeignBlock, visitBlocks } from './foreign-block.ts'
+import { findForeignBlock } from './foreign-block.ts'
 import { OwnPins } from './own-pins.ts'
 import { KeyUploads } from './uploads.ts'
 
@@ -129,7 +131,12 @@ class KeyDeployment implements DeployCall {
     if (this.#isOpen) return await this.#parts.ownPins.note(this.keyId, pinned)
 
     for (const root of this.#sentDags.splice(0))
-      await visitBlocks(this.#parts, root, (cid) => this.sent(cid), this.#signal)
+      await visitBlocks(
+        { ...this.#parts, reading: this.#parts.peer.reading },
+        root,
+        (cid) => this.sent(cid),
+        this.#signal,
+      )
     await this.#noteSent()
     await this.#noteBuilt()
 

@@ -1,5 +1,6 @@
 // The operations on published content. A publication is a pin and a record that only admins may write. The members
 // that serve it follow those records (serving.ts).
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Peer } from '../../../api/operations.ts'
@@ -30,6 +31,7 @@ import { requireMember } from '../../node/membership.ts'
 import { requireNoKeyAt } from '../ipns/targets.ts'
 import { findContaining } from './containing.ts'
 import { storedContents } from './contents.ts'
+import { requireNoPrivateLinks, shareEarlierImports } from './imported-links.ts'
 import { pinForPublishing } from './pinning.ts'
 import {
   type Publication,
@@ -52,6 +54,7 @@ import {
 import { type PublicGatewaySource, Serving, type ServingDeps } from './serving.ts'
 import type { ServingReports } from './serving-reports.ts'
 import { settlePollMs } from './settling.ts'
+import { findUnpublished } from './unpublished.ts'
 
 /** Concurrent publications of one call. They share commits and signatures. */
 const writesAtATime = 32
@@ -78,6 +81,7 @@ export class Publishing {
   }
 
   start(scope: Scope): Promise<void> {
+    shareEarlierImports(this.#deps, scope)
     return this.#serving.start(scope)
   }
 
@@ -94,7 +98,7 @@ export class Publishing {
     this.#deps.operations.stream(options, (signal) => this.#publishAll(refs, options, signal))
 
   async *#publishAll(refs: string[], options: PublishAllOptions, signal: AbortSignal): AsyncGenerator<PublishOutcome> {
-    const { cwd, hidden, dryRun, ifCids, onProgress } = options
+    const { cwd, hidden, linked, dryRun, ifCids, onProgress } = options
     requireMember(this.#deps.needOnline().components)
     if (refs.length > publishedAtOnceMax)
       throw new NodeError('REQUEST_INVALID', `at most ${publishedAtOnceMax} REFs can be published at once`)
@@ -107,7 +111,7 @@ export class Publishing {
 
     await eachOf(outcomes.entries(), writesAtATime, async ([at, outcome]) => {
       try {
-        const written = await this.#write(outcome.ref, { cwd, hidden, dryRun, ifCid: ifCids?.[at] }, signal)
+        const written = await this.#write(outcome.ref, { cwd, hidden, linked, dryRun, ifCid: ifCids?.[at] }, signal)
         outcome.published = written.info
         allWritten.push(written)
       } catch (error) {
@@ -124,7 +128,9 @@ export class Publishing {
 
   /** Pins the content and writes its record. The result names no servers yet. */
   async #write(givenText: string, options: PublishOptions, signal: AbortSignal): Promise<Written> {
-    const { cid, contents, ref: wholeRef } = await pinForPublishing(this.#deps, givenText, { ...options, signal })
+    const deps = { ...this.#deps, findUnpublished: this.findUnpublished.bind(this) }
+    const checkLinks = (root: CID): Promise<void> => requireNoPrivateLinks(deps, { given: givenText, root }, signal)
+    const { cid, contents, ref: wholeRef } = await pinForPublishing(deps, givenText, { ...options, signal }, checkLinks)
     const ref = wholeRef.slice(0, limits.refCharactersMax).toWellFormed()
     const sinceMs = options.dryRun ? this.#deps.clock.nowMs() : await this.#writeRecord(cid, ref, signal)
 
@@ -257,8 +263,12 @@ export class Publishing {
     return publicationOf(found, ledger) !== undefined
   }
 
-  /** The root of a publication that has the block, if there is one. */
-  async publicationWith(cid: CID, signal: AbortSignal): Promise<CID | undefined> {
+  /** One of the blocks that no publication serves, if there is one. */
+  findUnpublished(blocks: readonly CID[], signal: AbortSignal): Promise<CID | undefined> {
+    return findUnpublished({ ...this.#deps, publicationWith: this.#publicationWith.bind(this) }, blocks, signal)
+  }
+
+  async #publicationWith(cid: CID, signal: AbortSignal): Promise<CID | undefined> {
     if (await this.isPublished(cid, signal)) return cid
 
     const answers = await this.#reports.askAll({ cids: [cid], hasChanged: false, isUrgent: false }, signal)

@@ -1,14 +1,19 @@
 // No way of pinning or storing somebody else's content lets a withheld block out by any way, also after a restart.
+
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
-import { keyOfBlock } from '../../../../src/core/block.ts'
+import { carOf } from '../../../../src/content/files/read/car.ts'
+import { Block, codecs, keyOfBlock } from '../../../../src/core/block.ts'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { serve } from '../../../interfaces/kubo/client.ts'
 import { rawBlock } from '../../../interfaces/library/peers.ts'
 import { homesFor, open } from '../../../network/open/homes.ts'
+import { clusterOf, offline } from '../../../twins/cluster.ts'
 import { until } from '../../../twins/until.ts'
 import * as table from './ways.ts'
 
@@ -142,3 +147,59 @@ for (const [kind, withhold] of Object.entries(table.kindsOnMember))
     const exits = Object.keys(waysOut).filter((exit) => !waysOut[exit].isOnlyOpen)
     assert.deepEqual(await exitsByWay(), { [name]: exits })
   })
+
+test("no member publishes what a stranger's CAR only links to, unless it is public or the admin asks for that", async () => {
+  await using cluster = await clusterOf([{}, {}])
+  const [importer, other] = cluster
+  await using client = await serve({ peer: importer.peer })
+  const carWith = (root, ...blocks) => buffer(carOf([root.cid], blocks))
+  const asRaw = ({ bytes }) => Block.of(codecs.raw, bytes)
+  const imports = {
+    pinned: async (bait) => await importer.peer.importCar(await carWith(bait, bait)),
+    unpinned: async (bait) => await importer.peer.importCar(await carWith(bait, bait), { pin: false }),
+    'under another codec': async (bait) => await importer.peer.importCar(await carWith(bait, asRaw(bait))),
+    "by Kubo's dag/import": async (bait) => await client.rpc('dag/import', [['', await carWith(bait, bait)]]),
+    'while stopped': async (bait) => {
+      await importer.stop()
+      {
+        await using stopped = await offline(importer)
+        await stopped.importCar(Readable.from([await carWith(bait, bait)]), { pin: false })
+      }
+      await importer.start()
+      const key = `unsent/${bait.cid.toV1()}`
+      await until(
+        'the cluster knows',
+        async () => (await other.peer.rpc.deps.needOnline().components.records.get(key)).siblings.length > 0,
+      )
+    },
+  }
+
+  for (const [way, run] of Object.entries(imports)) {
+    const secret = rawBlock(`a secret, imported ${way}`)
+    await other.peer.add(secret.bytes)
+    const bait = directoryWith(secret)
+    await run(bait)
+
+    const { cid: parent } = await other.peer.dir.edit((await other.peer.addAll([])).cid, [
+      { link: 'theirs', target: `${bait.cid}` },
+    ])
+    const refusal = { code: 'REQUEST_INVALID', message: new RegExp(`contains ${secret.cid}, which is not public`) }
+    for (const { peer } of cluster)
+      for (const ref of [`${bait.cid}`, parent]) await assert.rejects(peer.publish(ref), refusal, way)
+
+    await other.peer.publish(parent, { linked: true, dryRun: true })
+    await other.peer.publish(`${secret.cid}`)
+    await other.peer.publish(parent)
+  }
+
+  // A block that was really sent counts, in whichever CAR of the import it came.
+  for (const order of ['leaf first', 'root first', 'again']) {
+    const leaf = rawBlock(order)
+    const root = directoryWith(leaf)
+    const [first, last] =
+      order === 'leaf first' ? [[leaf], [root]] : [[root], order === 'again' ? [root, leaf] : [leaf]]
+    await importer.peer.importCar(await carWith(root, ...first), order === 'again' ? { pin: false } : { more: true })
+    await importer.peer.importCar(await carWith(root, ...last))
+    await other.peer.publish(`${root.cid}`)
+  }
+})

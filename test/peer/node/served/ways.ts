@@ -120,8 +120,8 @@ export const otherSources = {
   'operations/adding.ts': 'it writes every block of its pin',
   'kubo/import/copy-pin.ts': 'Kubo sends every block of its pin',
   'kubo/deploy/deploys.ts': 'only in a cluster, after the rule for foreign blocks',
-  'public/publishing/pinning.ts': 'an admin chooses what a cluster publishes',
-  'public/publishing/publishing.ts': 'an admin chooses what a cluster publishes',
+  'public/publishing/pinning.ts': 'only in a cluster, after the rule for unsent links',
+  'public/publishing/publishing.ts': 'a step of the import from Kubo, and of deploys',
 }
 
 const entriesOf = (secrets) => secrets.map(({ bytes }, at) => ({ path: `inner/${at}`, content: bytes }))

@@ -1,0 +1,57 @@
+// Keeps `publish` from making private blocks public that an imported CAR only links to (ground/pins/unsent-links.ts).
+// It also tells the cluster of such links that were imported while this peer was stopped, or no member.
+
+import type { CID } from 'multiformats/cid'
+import { option } from '../../../advice/option.ts'
+import { logged } from '../../../base/failures.ts'
+import type { Scope } from '../../../base/scope.ts'
+import { advise } from '../../../base/suggestions.ts'
+import { shareUnsentLinks } from '../../ground/pins/pinning-deps.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Online } from '../../node/online.ts'
+import type { ServingDeps } from './serving.ts'
+import { visitBlocks } from './unpublished.ts'
+
+interface ImportedLinksDeps extends ServingDeps {
+  findUnpublished(blocks: readonly CID[], signal: AbortSignal): Promise<CID | undefined>
+}
+
+export function shareEarlierImports({ lifecycle, pinning, operations, log }: ServingDeps, scope: Scope): void {
+  const attach = ({ components }: Online): (() => void) => {
+    const share = (): void => {
+      if (!pinning().unsentLinks.hasUnshared) return
+
+      const work = (signal: AbortSignal): Promise<void> => shareUnsentLinks({ ...pinning(), components }, { signal })
+      operations.run({}, work).catch(logged(log, 'tell the cluster what imports only link to'))
+    }
+
+    share()
+    return components.members.onChange(({ view: hasMemberListChanged }) => hasMemberListChanged && share())
+  }
+  scope.defer(lifecycle.follow(attach))
+}
+
+/** The DAG must be stored here. Throws REQUEST_INVALID. */
+export async function requireNoPrivateLinks(
+  deps: ImportedLinksDeps,
+  { given, root }: { given: string; root: CID },
+  signal: AbortSignal,
+): Promise<void> {
+  const unsent = await deps.pinning().unsentLinks.read(deps.needOnline().components.records, { signal })
+  if (!unsent) return
+
+  const nodes: CID[] = []
+  await visitBlocks(deps, root, (cid) => void (unsent.has(cid) && nodes.push(cid)), signal)
+
+  const linked: CID[] = []
+  for (const node of nodes)
+    for (const link of unsent.linksOf(await deps.store.get(node, { signal })))
+      await visitBlocks(deps, link, (cid) => void linked.push(cid), signal)
+
+  const block = await deps.findUnpublished(linked, signal)
+  if (block)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      advise`'${given}' contains ${block}, which is not public, and which an imported CAR only links to; nothing was published, and ${option('linked')} publishes that too`,
+    )
+}
