@@ -14,7 +14,7 @@ import { reservedPort } from './ports.ts'
 const present = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
 
 /** The processes of the running peers, by their homes. */
-const peers = new Map<string, ChildProcess>()
+const peers = new Map<string, Pick<ChildProcess, 'killed'>>()
 
 export interface Ran {
   code: number | null
@@ -63,6 +63,11 @@ export class Program implements AsyncDisposable {
   /** Where a peer of this name has its home; what is a path already stays as it is. */
   path(name: string): string {
     return resolve(this.directory, name)
+  }
+
+  /** Tells `run` that a peer runs on this home in the test's own process. */
+  noteRunning(home: string): void {
+    peers.set(home, { killed: false })
   }
 
   /** Runs a command with `--json`; `input` goes to its stdin. */
@@ -134,9 +139,10 @@ export class Program implements AsyncDisposable {
   }
 
   spawn(args: string[], { stdout = 'pipe' }: { stdout?: 'pipe' | number } = {}): ChildProcess {
-    // Without these flags the launcher would start Node.js a second time.
+    // Without these settings the launcher would start Node.js a second time.
     const flags = args.includes('start') ? heapFlags : []
-    const child = spawn(process.execPath, [...flags, this.#launch, ...args], { stdio: ['pipe', stdout, 'pipe'] })
+    const env = args.includes('start') ? { UV_THREADPOOL_SIZE: '16', ...process.env } : process.env
+    const child = spawn(process.execPath, [...flags, this.#launch, ...args], { env, stdio: ['pipe', stdout, 'pipe'] })
     this.#children.add(child)
     child.on('exit', () => this.#children.delete(child))
     return child

@@ -1,13 +1,15 @@
 // Tries every way out (ways.ts) from the library, the HTTP API and the command, against everything that must stay in.
 // The page calls the same routes. Whatever must stay has 'secret' in its name and its content.
+
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
+import { ZipBuffer } from 'node:zlib'
 import { listOperations } from '../../../../src/api/operation.ts'
 import { operations } from '../../../../src/api/operations.ts'
 import { createPeer } from '../../../../src/index.ts'
@@ -45,6 +47,7 @@ const hub = await invited(owner, { hub: true }, { hub: true })
 await hub.config('hub.links', 'true')
 await owner.connect(hub.identity().addresses[0])
 const overHttp = remotePeer(JSON.parse(readFileSync(join(home, 'api.json'), 'utf8')))
+program.noteRunning(home)
 const startDirectory = process.cwd()
 after(async () => {
   process.chdir(startDirectory)
@@ -167,17 +170,26 @@ async function runCommand(way, argument, uploadTicket) {
     ...way.flags,
     ...(uploadTicket ? [uploadTicket] : []),
   ]
+  const errorIn = (stderr) =>
+    JSON.parse(
+      stderr
+        .trim()
+        .split('\n')
+        .at(way.takesMany ? -2 : -1),
+    ).error
+
+  if (way.command !== 'send') {
+    const { lines, stderr } = await program.run(home, args)
+    if (lines.length > 0) return { result: lines[0] }
+    throw errorIn(stderr)
+  }
+
   const child = program.spawn(['--home', home, '--json', ...args])
   const stderr = Array.fromAsync(child.stderr)
 
   for await (const line of createInterface({ input: child.stdout }))
     return { result: JSON.parse(line), end: () => child.kill() }
-  throw JSON.parse(
-    String(Buffer.concat(await stderr))
-      .trim()
-      .split('\n')
-      .at(way.takesMany ? -2 : -1),
-  ).error
+  throw errorIn(String(Buffer.concat(await stderr)))
 }
 
 let count = 0
@@ -201,19 +213,21 @@ async function received(call, way, argument) {
     if (way.kind === 'upload') return await textOfRef(inbox)
     if (way.kind === 'members') return await textOfRef(result.cid)
 
+    if (way.kind === 'browser') return await textOfZip(result.url)
+    if (way.kind === 'public') return await textOfZip(`${result.gateways[0]}/ipfs/${result.cid}?format=zip`)
+
     const output = at(`got-${count}`)
-    if (way.kind === 'browser') await unzip(result.url, output)
-    else if (way.kind === 'public') await unzip(`${result.gateways[0]}/ipfs/${result.cid}?format=zip`, output)
-    else await fetchTo(output, result.ticket)
+    await fetchTo(output, result.ticket)
     return textOfDirectory(output)
   } finally {
     await end?.()
   }
 }
 
-async function unzip(url, output) {
-  writeFileSync(`${output}.zip`, Buffer.from(await (await fetch(url)).arrayBuffer()))
-  execFileSync('python3', ['-m', 'zipfile', '-e', `${output}.zip`, output])
+async function textOfZip(url) {
+  const entries = [...new ZipBuffer(Buffer.from(await (await fetch(url)).arrayBuffer()))]
+  const files = entries.filter(([, entry]) => !entry.isDirectory)
+  return files.map(([name, entry]) => textOf(basename(name), entry.contentSync())).join('\n')
 }
 
 function textOfDirectory(directory) {
