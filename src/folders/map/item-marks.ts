@@ -8,6 +8,8 @@
 // a rename of another file over it (newcomers.ts).
 import { posix } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import { limits } from '../../core/limits.ts'
+import { cid, count, flag, map, maybe, type Shape, text } from '../../core/shapes.ts'
 import type { Ignores } from '../ignore/left-out.ts'
 import { isDiscarded, isIntoTrash, isOwnBackup, saveMs } from './discarded-paths.ts'
 import { entriesAt, isSameContent, isSuspect, keyOfDot } from './entries.ts'
@@ -35,10 +37,20 @@ export interface ItemMark {
   isGone: boolean | undefined
 }
 
+export const itemMark: Shape<ItemMark> = map('item', {
+  isFolder: flag,
+  dot: maybe(text('dot', limits.refCharactersMax)),
+  sinceMs: count('time'),
+  content: maybe(cid('CID')),
+  isGone: maybe(flag),
+})
+
 export interface MapView {
   nodes: Nodes
   top: Directory | undefined
   ignores: Ignores
+  /** An item is also followed into a trash and to a backup name. */
+  showsDiscarded?: true
 }
 
 /** For a missing item, `path` is its last one, and `sinceMs` the time when it left that, as far as it is known. */
@@ -332,11 +344,11 @@ class ItemTrace {
 
   #isTrash(path: string): boolean {
     const end = this.#mark.isFolder ? '/' : ''
-    return isIntoTrash(this.#lastPath + end, path + end)
+    return !this.#view.showsDiscarded && isIntoTrash(this.#lastPath + end, path + end)
   }
 
   #isBackup(path: string): boolean {
-    return !this.#isTrash(path) && isDiscarded(this.#lastPath, path)
+    return !this.#view.showsDiscarded && !this.#isTrash(path) && isDiscarded(this.#lastPath, path)
   }
 
   async #row(path: string): Promise<Row | undefined> {

@@ -5,6 +5,7 @@ import { codeOf } from '../../base/errors.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import type { Ref } from '../../core/ref.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { followMovesIn } from '../ground/folders/denied-moves.ts'
 import type { Reading } from '../ground/reading/reading.ts'
 
 /** Throws CONTENT_DENIED. The result repeats the cheap checks with the rules of that moment. */
@@ -21,6 +22,7 @@ export async function requireServedFile(
   const { name } = folder.options
   const names = key.split('/').filter(Boolean)
   const root = folder.state.state.top?.unixfsRoot
+  await followMovesIn(reading, takedowns, folder, { signal })
   const way = root && !rules.isEmpty ? await wayTo(reading, folder, { root, path: names }, { signal }) : []
 
   const check = (): void => {

@@ -29,4 +29,8 @@ test('a presigned URL gives no denied file, and none of a denied directory', asy
   for (const method of ['GET', 'HEAD']) assert.deepEqual(await statuses(method), [410, 410, 410, 200])
   assert.equal(await presigned(client.endpoint, '/main/copy', 'PUT', { 'x-amz-copy-source': '/main/bad' }), 410)
   assert.equal(await client.outcome('GET', '/main/bad'), '200')
+
+  await peer.folders.move('main', 'album', 'moved')
+  await client.send('PUT', '/main/moved/later', 'later')
+  assert.equal(await presigned(client.endpoint, '/main/moved/photo'), 410)
 })

@@ -16,6 +16,8 @@ export const denyLimits = {
   stoppedMax: 100,
   /** A small DAG can have any number of paths. Beyond this many below one root, a survey checks only its blocks. */
   pathsMax: 4_000_000,
+  /** The latest paths of a moved directory that stay denied, since a link may still show an earlier version. */
+  movesMax: 32,
   /** Cached verdicts on blocks. */
   verdictsMax: 8_192,
   /** Cached encodings of directories' CIDs. */
@@ -29,6 +31,8 @@ export const denyTimes = {
   applyingMs: 120_000,
   /** How long such a member keeps a question open. It is below `confirmationMs`. */
   answerMs: 1_500,
+  /** How often denied directories are looked for unasked, so that a rename is seen before its history expires. */
+  followMovesMs: 600_000,
   /** Stored IPNS records are refused at once, but deleted only this often, since all of them must be checked. */
   dropNamesMs: 1_000,
 }

@@ -14,7 +14,7 @@ import { keyOfNode } from '../../../core/walk.ts'
 import { parseList } from './format.ts'
 import { denyLimits } from './limits.ts'
 import { entriesTable, groupOf, listRootPrefix } from './own-rules.ts'
-import { type DatedEntry, entryRows } from './record.ts'
+import { type DatedEntry, entryRows, type PlaceItem, withMoves } from './record.ts'
 import type { ContentPath, PathRoot } from './roots.ts'
 import { type Decision, type NamedList, RuleGroup, singleRulesIn, verdictOnBlockIn } from './rule-group.ts'
 import { RuleSet, type Verdict } from './rule-set.ts'
@@ -46,6 +46,7 @@ export class DenyRules {
   readonly #lists = new Map<string, LoadedList>()
   /** By `groupOf`. Undefined after a change. */
   #groups: Map<string, RuleGroup> | undefined
+  #markedPlaces: Map<string, DatedEntry> | undefined
   #blockVerdicts = new Lru<string, Verdict | 'none'>(denyLimits.verdictsMax)
 
   constructor(deps: RulesDeps) {
@@ -82,18 +83,43 @@ export class DenyRules {
   }
 
   /** Undefined removes the entry. A single rule is in force at once. */
-  set(id: string, dated: DatedEntry | undefined): void {
+  set(id: string, given: Omit<DatedEntry, 'moves'> | undefined): void {
     const known = this.#entries.get(id)
+    const dated = given && { ...given, moves: known?.moves }
     const isSame =
       known && dated ? Buffer.compare(entryRows.encode(known), entryRows.encode(dated)) === 0 : known === dated
     if (isSame) return
 
+    this.#put(id, dated)
+    this.#noteChange()
+  }
+
+  /** The places that have an item to follow, by ID. */
+  get markedPlaces(): ReadonlyMap<string, DatedEntry> {
+    this.#markedPlaces ??= new Map(
+      this.#entries.entries().filter(([, { entry }]) => entry.kind === 'place' && entry.item),
+    )
+    return this.#markedPlaces
+  }
+
+  /** Notes where a place's directory is now. A new path is denied at once. */
+  noteMove(id: string, item: PlaceItem): void {
+    const known = this.#entries.get(id)
+    if (!known) return
+
+    const earlier = known.moves?.paths ?? []
+    const paths = [...earlier.filter((path) => path !== item.path), item.path].slice(-denyLimits.movesMax)
+    this.#put(id, { ...known, moves: { item, paths } })
+    if (!earlier.includes(item.path)) this.#noteChange()
+  }
+
+  #put(id: string, dated: DatedEntry | undefined): void {
     if (dated) this.#entries.set(id, dated)
     else for (const map of [this.#entries, this.#clusterEntries, this.#lists]) map.delete(id)
     if (dated && groupOf(id) === '') this.#clusterEntries.set(id, dated)
 
+    this.#markedPlaces = undefined
     this.#unsavedIds.add(id)
-    this.#noteChange()
   }
 
   async save(): Promise<void> {
@@ -197,7 +223,7 @@ export class DenyRules {
     this.#groups = new Map()
 
     for (const [name, members] of Map.groupBy(oldestFirst, ([id]) => groupOf(id))) {
-      const entries = members.map(([, { entry }]) => entry)
+      const entries = members.flatMap(([, dated]) => withMoves(dated))
       const lists = members.flatMap(([id]) => this.#lists.get(id) ?? [])
       this.#groups.set(name, new RuleGroup(entries, lists))
     }

@@ -20,6 +20,7 @@ import { RecordFollower, type RecordMirror } from '../record-follower.ts'
 import { DeniedBlocks } from '../served/denied-blocks.ts'
 import { DenyGuard } from './guard.ts'
 import { denyTimes } from './limits.ts'
+import { MovedPlaces } from './moved-places.ts'
 import { denyPrefix, entryOf } from './record.ts'
 import { DenyRules, type FetchList } from './rules.ts'
 
@@ -51,6 +52,7 @@ export class Takedowns extends WakeableWorker {
   readonly publicGuard: DenyGuard
   /** For those who get what is below one root, or are on this machine. Content that shares a block is not affected. */
   readonly guard: DenyGuard
+  readonly movedPlaces: MovedPlaces
   readonly #deps: TakedownsDeps
   readonly #scope = new Scope()
   readonly #closed = new AbortController()
@@ -76,6 +78,7 @@ export class Takedowns extends WakeableWorker {
     this.withheld = withheld
     this.publicGuard = new DenyGuard({ readable, rules, withheld, clock })
     this.guard = new DenyGuard({ readable, rules, clock })
+    this.movedPlaces = new MovedPlaces({ rules, save: () => this.#saves.run(() => rules.save()) })
 
     withheld.onStale = () => this.wake()
     rules.onChange = () => {

@@ -1,6 +1,7 @@
 // Assembles the components of a peer that share with other people: links, tickets and published content.
 import type { Peer } from '../../../api/operations.ts'
 import type { Uploads } from '../../buckets/uploads.ts'
+import { followMovesOf } from '../../ground/folders/denied-moves.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
 import { mountTimes } from '../../mounts/limits.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
@@ -124,6 +125,7 @@ function assembleDeny(
   const { needOnline } = state
 
   lifecycle.follow((online) => followNamesOf({ store: readable, operations, needOnline, clock, log }, online))
+  lifecycle.follow((online) => followMovesOf({ reading, clock, log }, online))
 
   return peerDeny({
     home,

@@ -77,7 +77,8 @@ async function contentMeant(
   const { outgoing } = meaning
   const { path } = outgoing
   const found = meaningOfTargets(path, await targetsOfPath(deps, { path, outgoing }, options))
-  if (outgoing.isFolder) found.entries.push({ kind: 'place', ...placeOnDisk(path), folderIds: undefined, ref: path })
+  if (outgoing.isFolder)
+    found.entries.push({ kind: 'place', ...placeOnDisk(path), folderIds: undefined, ref: path, item: undefined })
   return found
 }
 
@@ -113,7 +114,7 @@ async function refMeant(
   const meaning = meaningOfTargets(given, found.targets)
 
   const place = found.targets.some(({ isDirectory }) => isDirectory) ? placeOf(found.given) : undefined
-  if (place) meaning.entries.push({ kind: 'place', ...place, folderIds: place.folderIds, ref: given })
+  if (place) meaning.entries.push({ kind: 'place', ...place, folderIds: place.folderIds, ref: given, item: found.item })
   return meaning
 }
 

@@ -47,7 +47,7 @@ interface DenyDeps extends CommitDeps, TargetDeps, StoppedDeps {
   reading: Reading
 }
 
-interface Listed extends DatedEntry {
+interface Listed extends Omit<DatedEntry, 'moves'> {
   id: string
 }
 

@@ -7,7 +7,7 @@ import { parseRef, type Ref } from '../../../core/ref.ts'
 import { parseRule, ruleFor } from '../../node/deny/format.ts'
 import { groupOf } from '../../node/deny/own-rules.ts'
 import { type GivenRef, namesBetween, pathsOfPlace, pathsOfRef } from '../../node/deny/places.ts'
-import { type Entry, idOf } from '../../node/deny/record.ts'
+import { type Entry, idOf, withMoves } from '../../node/deny/record.ts'
 import type { ContentPath } from '../../node/deny/roots.ts'
 import { isEmptyContent } from '../../node/deny/rule-group.ts'
 import { type CommitDeps, commit } from './commit.ts'
@@ -31,7 +31,8 @@ export async function denyInVersion(
   const known = new Map([...takedowns.rules.entries, ...takedowns.rules.ownEntries])
   const twins = new Map<string, Entry>()
 
-  for (const [id, { entry }] of known) {
+  const entries = [...known].flatMap(([id, dated]) => withMoves(dated).map((entry) => ({ id, entry })))
+  for (const { id, entry } of entries) {
     const denied = deniedPathsOf(entry)
     const names = denied && namesBetween(origin, denied.paths)
     if (!denied || !names || entry.kind === 'list') continue

@@ -12,13 +12,16 @@ import { isWithin } from '../../../content/files/write/names.ts'
 import { isPrivateBlock } from '../../../core/block.ts'
 import { quoted } from '../../../core/input/text.ts'
 import { formatRef, type Ref } from '../../../core/ref.ts'
+import { markOf } from '../../../folders/map/item-marks.ts'
 import type { Reading, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
 import { type GivenRef, namesBetween, pathsOfRef } from '../../node/deny/places.ts'
+import type { PlaceItem } from '../../node/deny/record.ts'
 import { readNode } from '../../node/deny/survey.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { type ArgumentDeps, onlyFolder } from '../../sharing/gate/argument.ts'
+import type { FolderView } from '../../sharing/gate/folder-filter.ts'
 import type { SharingGate } from '../../sharing/gate/gate.ts'
 import { notingSource, sourceNamed } from '../../sharing/gate/noting-source.ts'
 import { addOutgoing, type Outgoing } from '../../sharing/gate/outgoing.ts'
@@ -48,10 +51,11 @@ export async function targetsOfRef(
   deps: TargetDeps,
   { ref, folder }: { ref: string; folder?: string | undefined },
   search: Search,
-): Promise<{ targets: Target[]; given: GivenRef }> {
+): Promise<{ targets: Target[]; given: GivenRef; item: PlaceItem | undefined }> {
   const { signal } = search
   const noting = notingSource(deps.folders)
   const targets: Target[] = []
+  let item: PlaceItem | undefined
   let absence: unknown
 
   try {
@@ -59,7 +63,11 @@ export async function targetsOfRef(
     const resolved = await deps.reading.resolve(ref, { signal, restrict, isLasting: true })
     if (resolved.space || isPrivateBlock(resolved.root)) throw inPrivateFolder(ref)
 
-    if (noting.source()?.folderIds) targets.push(...(await filteredTargets(deps, { ref, folder }, signal)))
+    if (noting.source()?.folderIds) {
+      const found = await targetsInFolder(deps, { ref, folder }, signal)
+      targets.push(...found.targets)
+      item = found.item
+    }
     targets.unshift(await targetAt(deps, resolved, signal))
   } catch (error) {
     // What is gone by now may still be in a publication or link.
@@ -76,7 +84,7 @@ export async function targetsOfRef(
   }
 
   if (targets.length === 0) throw absence
-  return { targets, given }
+  return { targets, given, item }
 }
 
 /** For a real path outside shared folders. `outgoing` is undefined if it can no longer be given out. */
@@ -100,13 +108,20 @@ export async function targetsOfPath(
 }
 
 /** A link leaves out what a folder ignores, and a publication the hidden names too. */
-async function filteredTargets(
+async function targetsInFolder(
   { gate }: TargetDeps,
   argument: { ref: string; folder: string | undefined },
   signal: AbortSignal,
-): Promise<Target[]> {
+): Promise<{ targets: Target[]; item: PlaceItem | undefined }> {
+  let item: PlaceItem | undefined
+  const locate = async (view: FolderView, path: string): Promise<string> => {
+    const mark = path === '' ? undefined : await markOf(view, path)
+    item = mark && { path, mark }
+    return path
+  }
+
   const selecting = gate.read(argument, { signal, isForTakedown: true }, async ({ select }) => [
-    await select(),
+    await select({ locate }),
     await select({ dropsHidden: true }),
   ])
   const selected = await selecting.catch((error: unknown) => {
@@ -114,7 +129,8 @@ async function filteredTargets(
     return []
   })
 
-  return selected.map(({ cid, type }) => ({ root: cid, path: [], isDirectory: type === 'directory' }))
+  const targets = selected.map(({ cid, type }) => ({ root: cid, path: [], isDirectory: type === 'directory' }))
+  return { targets, item }
 }
 
 /** The snapshots that are stored here, or else the one that `publish` would make. */

@@ -190,7 +190,8 @@ export class SharingGate {
 
     const pass = async (content: Content, resolved: Resolved, signal: AbortSignal): Promise<T> => {
       const given = { ref, source: source ?? sources.source() }
-      const guard = isForTakedown ? undefined : (await reading.takedowns({ signal }))?.guard
+      const takedowns = isForTakedown ? undefined : await reading.takedowns({ signal })
+      const guard = takedowns?.guard
       guard?.requireGiven(given)
       for (const { name } of resolved.ipnsNames ?? []) guard?.requireName(name)
 
@@ -212,8 +213,14 @@ export class SharingGate {
         return await work({ content, resolved, given, isInFolder: false, writer, signal, select })
       }
 
-      const select: Passage['select'] = (how = {}) =>
-        this.#selectInFolder(foundFolder, { content, resolved, writer, signal }, how)
+      const select: Passage['select'] = async (how = {}) => {
+        // The folder may have changed since the REF was resolved. All that follows reads one and the same state.
+        const view = await this.viewOf(foundFolder, content, { path: resolved.path, signal })
+        await takedowns?.movedPlaces.follow({ source: foundFolder, folderIds: given.source?.folderIds }, view)
+        guard?.requireGiven(given)
+
+        return await this.#selectInFolder(foundFolder, view, { content, resolved, writer, signal }, how)
+      }
       return await work({ content, resolved, given, isInFolder: true, writer, signal, select })
     }
     return reading.run(ref, 'link', { ...options, restrict }, pass)
@@ -221,11 +228,10 @@ export class SharingGate {
 
   async #selectInFolder(
     folder: string,
+    view: FolderView,
     { content, resolved, writer, signal }: Pick<Passage, 'content' | 'resolved' | 'signal'> & { writer: BlockWriter },
     { locate = async (_view, path) => path, dropsHidden = false }: SelectOptions,
   ): Promise<Selected> {
-    // The folder may have changed since the REF was resolved. All that follows reads one and the same state.
-    const view = await this.viewOf(folder, content, { path: resolved.path, signal })
     const path = await locate(view, await storedFormOf(view, resolved.path))
     const names = path === '' ? [] : path.split('/')
 

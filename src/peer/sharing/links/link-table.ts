@@ -25,6 +25,7 @@ import {
   word,
 } from '../../../core/shapes.ts'
 import { lastDateMs } from '../../../core/units.ts'
+import { itemMark } from '../../../folders/map/item-marks.ts'
 import { NodeError } from '../../home/errors.ts'
 
 const hashBytes = 32
@@ -85,15 +86,6 @@ const source = map('source', {
 })
 export type Source = TypeOf<typeof source>
 
-/** Identifies the file or directory that a link into a folder is for. It is an `ItemMark`. */
-const item = map('item', {
-  isFolder: flag,
-  dot: maybe(text('dot', limits.refCharactersMax)),
-  sinceMs: count('time'),
-  content: maybe(cid('CID')),
-  isGone: maybe(flag),
-})
-
 const link = map('link', {
   /** The random part of the URL. */
   secret: text('secret', limits.refCharactersMax),
@@ -125,7 +117,7 @@ const link = map('link', {
   /** A link from before potluck 0.6.0 gets this when it is next resolved. */
   source: maybe(source),
   /** Goes with the path in `ref` or `inbox`. A link from before potluck 0.7.0 gets it when it is next resolved. */
-  item: maybe(item),
+  item: maybe(itemMark),
   /** The last conclusive lookup found nothing, so `shown` is not served when a later one fails. */
   wasGone: maybe(flag),
   /** The name that the link was made for has been removed. Unlike a folder or a file, it cannot be restored. */

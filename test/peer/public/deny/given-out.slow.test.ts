@@ -75,6 +75,37 @@ test('a denied directory stays so when it changes, and equal files elsewhere are
   assert.deepEqual(await statuses(`${later[1]}/album/photo.txt`), [200])
 })
 
+test('a denied directory stays so when it or its parent is moved, and it then changes', async () => {
+  await share('moving', { 'year/album/photo.txt': 'photo', 'year/good.txt': 'good' })
+  const top = await linked('moving')
+  await owner.deny.add('moving/year/album')
+
+  const moves = [
+    ['year/album', 'year/renamed', 'year/renamed'],
+    ['year', 'past', 'past/renamed'],
+    ['past/renamed', 'past/renamed.old', 'past/renamed.old'],
+  ]
+  for (const [from, to, album] of moves) {
+    renameSync(at(`moving/${from}`), at(`moving/${to}`))
+    await share('moving', { [`${album}/notice.txt`]: `moved to ${to}` })
+
+    await assert.rejects(owner.links.create(`moving/${album}`), { code: 'CONTENT_DENIED' })
+    for (const url of [await linked('moving'), await published('moving')])
+      assert.deepEqual(await statuses(`${url}/${album}/photo.txt`, `${url}/?format=zip`), [410, 410], to)
+  }
+
+  // A rule for another directory at the first path does not replace it.
+  await share('moving', { 'year/album/other.txt': 'other' })
+  await owner.deny.add('moving/year/album')
+  const urls = [`${top}/past/renamed.old/photo.txt`, `${top}/past/good.txt`]
+  assert.deepEqual(await statuses(...urls), [410, 200])
+  const { ticket } = await owner.links.create('moving/past', { ticket: true })
+  await assert.rejects(fetchTo(at('moved-by-ticket'), ticket), /taken down/)
+
+  await owner.deny.remove('moving/year/album')
+  assert.deepEqual(await statuses(...urls), [200, 200])
+})
+
 test('a path outside shared folders reaches its snapshots, also after it has changed', async () => {
   write({ 'loose/a.txt': 'loose a', 'loose/b.txt': 'loose b', 'unsent.txt': 'never given out' })
   const urls = [await linked(at('loose')), await published(at('loose'))]
