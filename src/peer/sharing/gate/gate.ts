@@ -28,10 +28,10 @@ import type { Content } from '../../ground/reading/content.ts'
 import type { Reading, ReadOptions, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
-import { contentDenied } from '../../node/deny/guard.ts'
-import { type GivenRef, pathsOfPlace, placeOnDisk } from '../../node/deny/places.ts'
+import type { GivenRef } from '../../node/deny/places.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { type ArgumentDeps, type ArgumentOptions, meaningOf, notingFolder, onlyFolder } from './argument.ts'
+import { withoutDenied } from './denied-paths.ts'
 import { FolderFilter, type FolderView, folderViewOf } from './folder-filter.ts'
 import { notingSource } from './noting-source.ts'
 import { addOutgoing, type Outgoing, outgoingAt } from './outgoing.ts'
@@ -138,7 +138,7 @@ export class SharingGate {
         advise`'${path}' contains the private folder '${inner.options.name}', which would be stored unencrypted; choose a path inside or beside it, or use '${commands.send('PATH')}'`,
       )
 
-    const allowed = await this.#withoutDenied(outgoing, { signal })
+    const allowed = await withoutDenied(this.#deps, outgoing, { signal })
     const lease = store.lease('snapshot for other people', { isForLink: true })
     try {
       await using writer = store.writer(lease)
@@ -151,20 +151,6 @@ export class SharingGate {
     } catch (error) {
       lease[Symbol.dispose]()
       throw error
-    }
-  }
-
-  /** A denied directory has other CIDs once it changes, so a snapshot leaves it out. Throws CONTENT_DENIED. */
-  async #withoutDenied(outgoing: Outgoing, options: Abortable): Promise<Outgoing> {
-    const rules = (await this.#deps.reading.takedowns(options))?.rules
-    if (!rules || rules.isEmpty) return outgoing
-
-    const isDenied = (path: string): boolean => pathsOfPlace(placeOnDisk(path)).some((place) => rules.deniesPath(place))
-    if (isDenied(outgoing.path)) throw contentDenied()
-
-    return {
-      ...outgoing,
-      isLeftOut: (path, isFolder) => outgoing.isLeftOut(path, isFolder) || (isFolder && isDenied(path)),
     }
   }
 

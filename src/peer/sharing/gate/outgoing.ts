@@ -1,6 +1,7 @@
 // Decides what of a local path may go to another person: neither what is ignored, nor potluck's own data.
 
 import { basename, join, resolve } from 'node:path'
+import type { Abortable } from '../../../base/abort.ts'
 import { type Added, type AddOptions, addPath } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { describe, futurePath, realPath } from '../../../content/files/system/disk.ts'
@@ -24,6 +25,8 @@ export interface Outgoing {
   enter: LocalRules['enter']
   /** Takes an absolute path. */
   isLeftOut: (path: string, isFolder: boolean) => boolean
+  /** Throws CONTENT_DENIED if a directory that was not left out has been denied since (denied-paths.ts). */
+  requireStillAllowed?: (options: Abortable) => Promise<void>
 }
 
 /**

@@ -22,6 +22,7 @@ import { parseSetting } from '../../home/config.ts'
 import { requireNoMount } from '../../mounts/places.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import type { OnlineLifecycle } from '../../node/online-lifecycle.ts'
+import { withoutDenied } from '../gate/denied-paths.ts'
 import { type Outgoing, outgoingAt } from '../gate/outgoing.ts'
 import type { Links } from '../links/links.ts'
 import type { FollowerDeps } from './follow/follower.ts'
@@ -140,8 +141,8 @@ export class Tickets {
 
   /** As an owner: offers local files under a new ticket while the operation runs. */
   readonly send: Peer['send'] = (source, options = {}) => {
-    const { operations, lifecycle, home, clock, random } = this.#deps
-    const outgoingAt = (path: string): Promise<Outgoing> => this.#outgoingAt(path)
+    const { operations, lifecycle, reading, home, clock, random } = this.#deps
+    const folders = () => lifecycle.online?.folders
 
     // The rendezvous for one `send` gets a host of its own, so that the peer itself stays out of it.
     const issue = async (terms: TicketTerms, { signal, scope }: Abortable & { scope: Scope }): Promise<Issued> => {
@@ -155,9 +156,14 @@ export class Tickets {
       const hostDeps = { home, config, find, takedowns, hubs: [], throttles: this.#guest.throttles, clock, random }
       return await issueOnOwnHost(hostDeps, terms, { signal, scope })
     }
-    const sendDeps = { offers: this.#sendOffers, issue, outgoingAt, home, clock, random }
 
-    return operations.stream(options, (signal) => sendOffer(sendDeps, source, { ...options, signal }))
+    return operations.stream(options, (signal) => {
+      const outgoingAt = async (path: string): Promise<Outgoing> =>
+        await withoutDenied({ reading, folders }, await this.#outgoingAt(path), { signal })
+      const sendDeps = { offers: this.#sendOffers, issue, outgoingAt, home, clock, random }
+
+      return sendOffer(sendDeps, source, { ...options, signal })
+    })
   }
 
   /** As a guest: uploads local files to the link that a ticket opens. */

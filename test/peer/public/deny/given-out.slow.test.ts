@@ -1,10 +1,10 @@
 // `deny add` finds what `link` and `publish` have given out, and a denied directory stays so when it changes.
 import assert from 'node:assert/strict'
-import { renameSync, rmSync } from 'node:fs'
+import { readdirSync, renameSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import { storeOf } from '../../../interfaces/library/peers.ts'
 import { openOwner } from '../../sharing/gate/owner.ts'
-import { fetchTo } from '../../sharing/tickets/guest.ts'
+import { fetchTo, sending } from '../../sharing/tickets/guest.ts'
 import { statusAt } from './site.ts'
 
 const { owner, at, write } = await openOwner({ 'public.gateway': '127.0.0.1:0' })
@@ -104,6 +104,31 @@ test('a denied directory stays so when it or its parent is moved, and it then ch
 
   await owner.deny.remove('moving/year/album')
   assert.deepEqual(await statuses(...urls), [200, 200])
+})
+
+test('local files go out without a denied directory of a folder, although it has changed', async () => {
+  write({ 'desk/sent/bad/a.txt': 'sent a', 'desk/sent/good.txt': 'sent good' })
+  await owner.folders.share(at('desk/sent'), { yes: true })
+  await owner.folders.scan('sent')
+  await using earlier = await sending(owner, at('desk/sent'))
+  write({ 'desk/sent/bad/b.txt': 'sent b' })
+  await owner.folders.scan('sent')
+
+  await owner.deny.add('sent/bad')
+  await assert.rejects(fetchTo(at('sent-earlier'), earlier.ticket), /taken down/)
+
+  renameSync(at('desk/sent/bad'), at('desk/sent/moved'))
+  write({ 'desk/sent/moved/c.txt': 'sent c' })
+  await owner.folders.scan('sent')
+
+  await using later = await sending(owner, at('desk'))
+  await fetchTo(at('sent-later'), later.ticket)
+  assert.deepEqual(readdirSync(at('sent-later/sent')), ['good.txt'])
+  for (const path of ['moved', 'moved/a.txt'])
+    await assert.rejects(sending(owner, at(`desk/sent/${path}`)), { code: 'CONTENT_DENIED' })
+
+  const snapshot = await linked(at('desk'))
+  assert.deepEqual(await statuses(`${snapshot}/sent/good.txt`, `${snapshot}/sent/moved/a.txt`), [200, 404])
 })
 
 test('a path outside shared folders reaches its snapshots, also after it has changed', async () => {

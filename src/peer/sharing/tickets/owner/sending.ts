@@ -76,7 +76,10 @@ export async function* sendOffer(deps: SendingDeps, source: SendSource, options:
     deliveries,
     unreadable: counts.unreadable,
     whileOpen: (visit, work) => work(AbortSignal.any([ending.signal, visit.signal ?? ending.signal])),
-    root: async () => root,
+    async root(visit) {
+      for (const part of files.parts) await part.requireStillAllowed?.(visit)
+      return root
+    },
     withBlocks: (_root, _options, work) => work(store, watchedStore),
     withAttributes: (_options, work) => work(attributesAt),
     revoke,
