@@ -1,5 +1,5 @@
-// The replicated record of one entry: a single rule, a place (places.ts), or a whole list whose text is stored as
-// content. A member on 0.8.0 cannot read a place, and ignores it.
+// The replicated record of one entry: a single rule, a place (places.ts), a whole list whose text is stored as content,
+// or a version of an IPNS name of which a list denies paths. A member on 0.8.0 ignores places and versions.
 import type { Found } from '../../../content/records/types.ts'
 import { sha256Text } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -31,6 +31,13 @@ const entry = maps('entry', 'kind', {
     ref: text('REF', limits.refCharactersMax),
     item: maybe(item),
   },
+  // `ref` is `/ipns/NAME` or a path below it, and has led to `names` below `cid`.
+  version: {
+    list: text('name', limits.refCharactersMax),
+    ref: text('REF', limits.refCharactersMax),
+    cid: cid('CID'),
+    names: list('path', text('name', limits.refCharactersMax), limits.pathDepthMax),
+  },
 })
 export type Entry = TypeOf<typeof entry>
 
@@ -48,6 +55,8 @@ export const entryRows = message(datedEntry, { refuse })
 /** What follows `denyPrefix` in the key. A rule shares it with its exception, which therefore replaces it. */
 export function idOf(entry: Entry): string | undefined {
   if (entry.kind === 'list') return `list-${sha256Text(entry.name, 'hex')}`
+  if (entry.kind === 'version')
+    return `version-${sha256Text(JSON.stringify([entry.list, entry.ref, `${entry.cid}`, entry.names]), 'hex')}`
   if (entry.kind === 'place') {
     // The rule for another directory at that path must not replace that for one which has moved away.
     const mark = entry.item?.mark

@@ -3,9 +3,9 @@
 import type { CID } from 'multiformats/cid'
 import { Block, codecs, impliedBytes, keyOfBlock } from '../../../core/block.ts'
 import { parseRule, type Rule } from './format.ts'
-import { isPlaceRoot, pathsOfPlace } from './places.ts'
+import { isPlaceRoot, namesBetween, pathsOfPlace, pathsOfRef } from './places.ts'
 import type { Entry } from './record.ts'
-import { type ContentPath, type PathRoot, rootOfCid } from './roots.ts'
+import { type ContentPath, type PathRoot, pathBelow, rootOfCid } from './roots.ts'
 import { RuleSet, type Verdict } from './rule-set.ts'
 
 /** An empty directory and an empty file of UnixFS. */
@@ -22,10 +22,18 @@ export interface Decision {
   source: string | undefined
 }
 
+/** A path below a CID to which a path below an IPNS name has led. */
+interface Version {
+  byCid: ContentPath
+  byName: ContentPath
+}
+
 export class RuleGroup {
   /** In the order in which they decide. */
   readonly #sets: { name?: string; rules: RuleSet }[]
   readonly #places = new RuleSet()
+  /** By the key of their CID. */
+  readonly #versions: Map<string, Version[]>
 
   /** `entries` are the oldest first. */
   constructor(entries: readonly Entry[], lists: readonly NamedList[] = []) {
@@ -41,6 +49,7 @@ export class RuleGroup {
     for (const { root, path } of entries.flatMap((entry) => (entry.kind === 'place' ? pathsOfPlace(entry) : [])))
       this.#places.add({ kind: 'path', root: root.key, path, isPrefix: path === '', isException: false })
 
+    this.#versions = Map.groupBy(entries.flatMap(versionsIn), ({ byCid }) => byCid.root.key)
     this.#sets = [{ rules: single }, ...lists.toSorted((a, b) => (a.name < b.name ? 1 : -1))]
   }
 
@@ -54,6 +63,16 @@ export class RuleGroup {
       const verdict = rules.verdictOn(asked)
       if (verdict) return { verdict, source: name }
     }
+    return this.#denialByName(asked)
+  }
+
+  /** What is denied below a name is also denied below the CIDs of its versions. */
+  #denialByName(asked: ContentPath): Decision | undefined {
+    for (const { byCid, byName } of this.#versions.get(asked.root.key) ?? []) {
+      const names = namesBetween([byCid], [asked]) ?? []
+      const decision = names.length > 0 ? this.decisionOn(names.reduce(pathBelow, byName)) : undefined
+      if (decision?.verdict === 'denied') return decision
+    }
     return undefined
   }
 
@@ -66,13 +85,20 @@ export class RuleGroup {
   }
 
   namesPathsBelow(root: PathRoot): boolean {
-    return this.#sets.some(({ rules }) => rules.namesPathsBelow(root))
+    return this.#versions.has(root.key) || this.#sets.some(({ rules }) => rules.namesPathsBelow(root))
   }
 
   mayMatchBelow(root: PathRoot): boolean {
     if (isPlaceRoot(root)) return this.#places.mayMatchBelow(root)
-    return this.#sets.some(({ rules }) => rules.mayMatchBelow(root))
+    return this.#versions.has(root.key) || this.#sets.some(({ rules }) => rules.mayMatchBelow(root))
   }
+}
+
+function versionsIn(entry: Entry): Version[] {
+  if (entry.kind !== 'version') return []
+
+  const byCid = { root: rootOfCid(entry.cid), path: entry.names.filter(Boolean).join('/') }
+  return pathsOfRef(entry).map((byName) => ({ byCid, byName }))
 }
 
 export function singleRulesIn(entries: readonly Entry[]): Rule[] {

@@ -197,6 +197,11 @@ export class DenyRules {
       .some((group) => group.mayMatchBelow(root))
   }
 
+  /** Whether a list openly names a path below a root. One that has not arrived may. */
+  listNamesPathsBelow(id: string, root: PathRoot): boolean {
+    return this.#lists.get(id)?.rules.namesPathsBelow(root) ?? true
+  }
+
   /** The CIDs that single rules name. */
   namedCids(): CID[] {
     const entries = Array.from(this.#entries.values(), ({ entry }) => entry)

@@ -73,7 +73,7 @@ export function peerDeny(deps: DenyDeps): Peer['deny'] {
     list: (options = {}) =>
       deps.operations.stream(options, async function* (signal) {
         const listing = await listEntries(deps, signal)
-        yield* [...acceptPartial(listing), ...ownEntries(deps)].map(infoOf)
+        yield* [...acceptPartial(listing), ...ownEntries(deps)].flatMap(infoOf)
         requireConclusive(listing)
       }),
   }
@@ -144,7 +144,7 @@ async function remove(deps: DenyDeps, { refs, cwd, signal }: Request): Promise<D
     const list = takedowns.rules.decisionOn({ root: rootOfCid(cid), path: '' })?.source
     notes.push(`${cid} is still not served, because of ${list === undefined ? 'another rule' : `the list '${list}'`}`)
   }
-  return { entries: Array.from(removed.values(), infoOf), notes, unconfirmed }
+  return { entries: [...removed.values()].flatMap(infoOf), notes, unconfirmed }
 }
 
 async function entriesMeant(
@@ -162,13 +162,19 @@ async function entriesMeant(
     const ids = meaning?.entries.map(idOf) ?? []
     const refs = meaning?.entries.map((entry) => entry.kind !== 'list' && entry.ref) ?? []
     matches = listed.filter(
-      ({ entry }) => ids.includes(idOf(entry)) || (entry.kind !== 'list' && refs.includes(entry.ref)),
+      ({ entry }) =>
+        ids.includes(idOf(entry)) || ((entry.kind === 'rule' || entry.kind === 'place') && refs.includes(entry.ref)),
     )
   }
 
-  // The rules for the versions of a changing path end with it.
-  const changing = matches.filter(({ entry }) => deniedPathsOf(entry)).map((match) => infoOf(match).ref)
-  const versions = listed.filter(({ entry }) => entry.kind === 'rule' && changing.includes(entry.ref))
+  // The rules for the versions of a changing path or of a list's names end with it.
+  const changing = matches.flatMap(({ entry }) => (entry.kind !== 'list' && deniedPathsOf(entry) ? [entry.ref] : []))
+  const lists = matches.flatMap(({ id, entry }) => (entry.kind === 'list' ? [groupOf(id) + entry.name] : []))
+  const versions = listed.filter(
+    ({ id, entry }) =>
+      (entry.kind === 'rule' && changing.includes(entry.ref)) ||
+      (entry.kind === 'version' && lists.includes(groupOf(id) + entry.list)),
+  )
   return [...matches, ...versions]
 }
 
@@ -223,7 +229,7 @@ async function write(
 
   const committed = await commit(deps, changes, signal)
   const sinceMs = deps.clock.nowMs()
-  const infos = Array.from(byId, ([id, entry]) => infoOf({ id, entry, sinceMs }))
+  const infos = [...byId].flatMap(([id, entry]) => infoOf({ id, entry, sinceMs }))
   return { entries: infos, notes: [...notes, ...committed.notes], unconfirmed: committed.unconfirmed }
 }
 
@@ -251,8 +257,7 @@ function ownEntries({ needOnline }: DenyDeps): Listed[] {
 
 /** The texts by which `deny ls` shows an entry. */
 function namesOf(listed: Listed): (string | undefined)[] {
-  const { ref, rule, cid } = infoOf(listed)
-  return [ref, rule, cid]
+  return infoOf(listed).flatMap(({ ref, rule, cid }) => [ref, rule, cid])
 }
 
 function deniedCidOf(entry: Entry) {
@@ -260,13 +265,16 @@ function deniedCidOf(entry: Entry) {
   return rule?.kind === 'path' && rule.path === '' && !rule.isException ? rule.cid : undefined
 }
 
-function infoOf({ id, entry, sinceMs }: Listed): DenyEntry {
+/** Empty for a version, which is part of its list. */
+function infoOf({ id, entry, sinceMs }: Listed): DenyEntry[] {
+  if (entry.kind === 'version') return []
+
   const common = { since: timeOf(sinceMs), ...(groupOf(id) !== '' && { local: true }) }
-  if (entry.kind === 'list') return { ref: entry.name, cid: entry.cid.toString(), rules: entry.rules, ...common }
-  if (entry.kind === 'place' && entry.source === diskSource) return { ref: entry.ref, rule: entry.ref, ...common }
+  if (entry.kind === 'list') return [{ ref: entry.name, cid: entry.cid.toString(), rules: entry.rules, ...common }]
+  if (entry.kind === 'place' && entry.source === diskSource) return [{ ref: entry.ref, rule: entry.ref, ...common }]
   if (entry.kind === 'place')
-    return { ref: entry.ref, rule: refPrefix + [entry.source, ...entry.names].join('/'), ...common }
+    return [{ ref: entry.ref, rule: refPrefix + [entry.source, ...entry.names].join('/'), ...common }]
 
   const cid = deniedCidOf(entry)
-  return { ref: entry.ref, rule: entry.rule, ...(cid && { cid: cid.toString() }), ...common }
+  return [{ ref: entry.ref, rule: entry.rule, ...(cid && { cid: cid.toString() }), ...common }]
 }

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { open } from '../../../network/open/homes.ts'
-import { followsOf, isStored, withAuthor } from '../follow/author.ts'
-import { statusAt } from './site.ts'
+import { depsOf, followsOf, isStored, withAuthor } from '../follow/author.ts'
+import { cidAt, listOf, statusAt } from './site.ts'
 
 const follow = { follow: true }
 
@@ -39,4 +39,21 @@ test('a denied directory of a followed name is not served by the CID of a later 
   const { gateway } = await follower.status()
   const statuses = ['album/photo', 'page'].map((path) => statusAt(`${gateway}/ipfs/${second}/${path}`))
   assert.deepEqual(await Promise.all(statuses), [410, 200])
+
+  // A list's lines do the same, with their exceptions, and only for as long as the list has them.
+  await follower.deny.remove(`${name}/album`)
+  await follower.deny.import(listOf(`${name}/films`, `!${name}/films/trailer`), { name: 'list' })
+  const third = await publish({ 'films/film': 'film', 'films/trailer': 'trailer', page: 'page' })
+  await follower.pinAdd(name, follow)
+
+  const film = await cidAt(follower, `${third}/films/film`)
+  const refs = [`${third}/films/film`, film, `${third}?format=tar`, `${third}/films/trailer`, `${third}/page`]
+  const listedStatuses = () => Promise.all(refs.map((ref) => statusAt(`${gateway}/ipfs/${ref}`)))
+  assert.deepEqual(await listedStatuses(), [410, 410, 410, 200, 200])
+  assert.deepEqual(await Array.fromAsync(follower.deny.list(), ({ ref }) => ref), ['list'])
+
+  await follower.deny.import(listOf(`${name}/pa*`), { name: 'list' })
+  assert.deepEqual(await listedStatuses(), [200, 200, 410, 200, 410])
+  await follower.deny.remove('list')
+  assert.ok(depsOf(follower).needOnline().components.takedowns.rules.isEmpty)
 })
