@@ -83,6 +83,7 @@ const addResult = object({
   ignored: optional(paths('left out because a shared folder or a .potluckignore ignores them; absent if none')),
   privateFolders: optional(paths('the private folders below the path, which are left out; absent if none')),
   public: optional(flag('this peer is in the open network, where everybody can read the content')),
+  withheld: optional(word(['all', 'part'], 'in the open network: how much of the content a takedown withholds')),
   ...copiesReport,
 })
 export type Added = TypeOf<typeof addResult>

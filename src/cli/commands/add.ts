@@ -84,7 +84,7 @@ const addPaths: Action = async (context, paths, given) => {
   const showsCopies = pinOptions.wait !== undefined || Boolean(flags.offload)
 
   let misnamedCount = 0
-  let hasSaidPublic = false
+  let lastPublicNote: string | undefined
   // `follows` is true as long as every earlier path was added.
   for await (const { path, added, follows } of addEach(paths, add, { signal, onProgress: output.progress })) {
     const previousValue = name === undefined ? null : await valueIfKnown(peer, name, signal)
@@ -97,8 +97,9 @@ const addPaths: Action = async (context, paths, given) => {
     const document = name === undefined ? { ...added, path } : { ...added, path, name }
     await output.result(document, addedLine(added, { path, name, showsCopies }), pipedValue)
 
-    if (added.public && !hasSaidPublic) output.say('this peer is in the open network: the added content is public')
-    hasSaidPublic ||= added.public === true
+    const note = publicNote(added, path)
+    if (note && note !== lastPublicNote) output.say(note)
+    lastPublicNote = note
 
     if (added.note) output.say(added.note)
     if (previousValue !== null && previousValue !== added.cid && isCid(previousValue))
@@ -108,6 +109,14 @@ const addPaths: Action = async (context, paths, given) => {
   }
 
   if (misnamedCount > 0) throw new NodeError('ADD_INCOMPLETE', misnamedText(misnamedCount))
+}
+
+/** Says what strangers get of content that was added in the open network. */
+function publicNote(added: Pick<Added, 'public' | 'withheld'>, path: string): string | undefined {
+  if (added.withheld === 'all') return `${oneLine(path)} is stored, but withheld by a takedown`
+  if (added.withheld === 'part') return `a part of ${oneLine(path)} is withheld by a takedown; the rest is public`
+
+  return added.public ? 'this peer is in the open network: the added content is public' : undefined
 }
 
 function addedLine(

@@ -36,6 +36,7 @@ import type { KeyOptions, Reading } from '../../ground/reading/reading.ts'
 import { withFetchLimit } from '../../ground/reading/size-limit.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
+import { WithheldAdded } from '../../public/deny/withheld-added.ts'
 import { readAsAsked, type Work } from '../../public/outside/public-reading.ts'
 import { add } from '../adding.ts'
 import type { PeerParts } from '../assembly/parts.ts'
@@ -50,6 +51,7 @@ type Deps = Pick<
   PeerParts,
   'ports' | 'state' | 'operations' | 'reading' | 'replacements' | 'thumbnails' | 'tickets' | 'nameFollows'
 >
+type AddDeps = Deps & { withheldAdded: WithheldAdded }
 type ListOptions = LongOptions & { recursive?: boolean | undefined }
 
 export interface ContentMethods extends Pick<Peer, 'stat' | 'browse' | 'addFiles' | 'addFilesPreview'> {
@@ -66,10 +68,11 @@ export interface ContentMethods extends Pick<Peer, 'stat' | 'browse' | 'addFiles
 
 export function contentMethods(deps: Deps): ContentMethods {
   const { ports, state, operations, reading, tickets } = deps
+  const addDeps = { ...deps, withheldAdded: new WithheldAdded(ports, reading) }
 
   return {
-    add: (source, options = {}) => addSource(deps, source, options),
-    addFiles: (files, options = {}) => addFiles(deps, files, options),
+    add: (source, options = {}) => addSource(addDeps, source, options),
+    addFiles: (files, options = {}) => addFiles(addDeps, files, options),
     addFilesPreview: (files, options = {}) =>
       operations.run(options, (signal) => previewUpload(ports, files, { ...options, signal })),
     browse: new Browse({
@@ -93,7 +96,7 @@ export function contentMethods(deps: Deps): ContentMethods {
   }
 }
 
-function addSource(deps: Deps, source: Source, options: AddOptions): Promise<Added> {
+function addSource(deps: AddDeps, source: Source, options: AddOptions): Promise<Added> {
   const { ports, state, operations, replacements, thumbnails } = deps
   const { home, store, environment, clock } = ports
 
@@ -111,13 +114,15 @@ function addSource(deps: Deps, source: Source, options: AddOptions): Promise<Add
       add(addingDeps, source, addOptions),
     )
 
-    const isPublic = config.network === 'open' && !options.onlyHash
-    return isPublic ? { ...added, public: true } : added
+    if (config.network !== 'open' || options.onlyHash) return added
+
+    const withheld = await deps.withheldAdded.of(CID.parse(added.cid), { signal })
+    return { ...added, ...(withheld !== 'all' && { public: true }), ...(withheld && { withheld }) }
   })
 }
 
 function addFiles(
-  deps: Deps,
+  deps: AddDeps,
   files: AsyncIterable<Uint8Array>,
   { name, ...options }: AddOptions & { name?: string | undefined },
 ): Promise<Added> {

@@ -1,12 +1,13 @@
 // Takedowns on an open peer, which serves every block that it stores.
 
 import assert from 'node:assert/strict'
-import { writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { rawBlock } from '../../../interfaces/library/peers.ts'
 import { addText, homesFor, open } from '../../../network/open/homes.ts'
+import { Program } from '../../../twins/program.ts'
 import { until } from '../../../twins/until.ts'
 import { strangerAt } from '../publishing/stranger.ts'
 import { cidAt, legacyHashOf, listOf, newSite, statusAt, statusesFor } from './site.ts'
@@ -114,6 +115,34 @@ test('content that arrives after its rule is withheld, and is not announced', as
   const isListed = async (cid) =>
     (await Array.fromAsync(partsOf(hub).local.routing.providers(CID.parse(cid)))).some((it) => it.peer === peerId)
   assert.deepEqual([await isListed(served), await isListed(denied), await isListed(bad)], [true, false, false])
+})
+
+test('`add` says that a takedown withholds the content, also without a running peer', async (t) => {
+  const { start, path } = await homesFor(t)
+  const peer = await start('peer', open)
+  await mkdir(path('site'))
+  for (const name of ['bad', 'good']) await writeFile(path(`site/${name}`), name)
+  await peer.deny.import(listOf(`/ipfs/${rawBlock('bad').cid}`))
+
+  const paths = ['site/bad', 'site', 'site/good'].map(path)
+  const results = await Array.fromAsync(paths, (added) => peer.add(added))
+  assert.deepEqual(
+    results.map((added) => [added.public, added.withheld]),
+    [
+      [undefined, 'all'],
+      [true, 'part'],
+      [true, undefined],
+    ],
+  )
+
+  await peer.config('network', 'open')
+  await peer.close()
+  await using program = await Program.open()
+  const { stderr } = await program.run(path('peer'), ['add', '--no-pin', ...paths])
+  assert.match(
+    stderr,
+    /bad is stored, but withheld by a takedown\n.*site is withheld by a takedown.*\n.*content is public/,
+  )
 })
 
 test('a denied name is not resolved, and a path below one denies its file', async (t) => {
