@@ -2,7 +2,14 @@
 import assert from 'node:assert/strict'
 import { readdirSync, renameSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
+import { systemClock } from '../../../../src/base/clock.ts'
+import { silentLog } from '../../../../src/base/log.ts'
+import { partsOf } from '../../../../src/interfaces/library/open.ts'
+import { followMovesOf } from '../../../../src/peer/ground/folders/denied-moves.ts'
+import { pathsOfPlace } from '../../../../src/peer/node/deny/places.ts'
+import { DenyRules } from '../../../../src/peer/node/deny/rules.ts'
 import { storeOf } from '../../../interfaces/library/peers.ts'
+import { until } from '../../../twins/until.ts'
 import { openOwner } from '../../sharing/gate/owner.ts'
 import { fetchTo, sending } from '../../sharing/tickets/guest.ts'
 import { statusAt } from './site.ts'
@@ -104,6 +111,25 @@ test('a denied directory stays so when it or its parent is moved, and it then ch
 
   await owner.deny.remove('moving/year/album')
   assert.deepEqual(await statuses(...urls), [200, 200])
+})
+
+test('a move is stored although nothing asks for the folder, since its history expires', async () => {
+  await share('quiet', { 'album/photo.txt': 'photo' })
+  await owner.deny.add('quiet/album')
+  renameSync(at('quiet/album'), at('quiet/moved'))
+  await owner.folders.scan('quiet')
+
+  const { reading, rpc } = partsOf(owner).local
+  const timers = []
+  const clock = { timer: (_delayMs, fire) => void timers.push(fire) }
+  const stop = followMovesOf({ reading, clock, log: silentLog }, rpc.deps.needOnline())
+  timers[0]()
+  await until('the next round is planned', () => timers.length === 2)
+  stop()
+
+  const stored = new DenyRules({ store: storeOf(owner), clock: systemClock, log: silentLog })
+  await stored.load()
+  assert.ok(stored.deniesPath(pathsOfPlace({ source: 'quiet', names: ['moved'] })[0]))
 })
 
 test('local files go out without a denied directory of a folder, although it has changed', async () => {
