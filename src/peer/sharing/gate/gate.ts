@@ -28,10 +28,10 @@ import type { Content } from '../../ground/reading/content.ts'
 import type { Reading, ReadOptions, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
-import { contentDenied } from '../../node/deny/guard.ts'
-import { type GivenRef, pathsOfPlace, placeOnDisk } from '../../node/deny/places.ts'
+import type { GivenRef } from '../../node/deny/places.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { type ArgumentDeps, type ArgumentOptions, meaningOf, notingFolder, onlyFolder } from './argument.ts'
+import { withoutDenied } from './denied-paths.ts'
 import { FolderFilter, type FolderView, folderViewOf } from './folder-filter.ts'
 import { notingSource } from './noting-source.ts'
 import { addOutgoing, type Outgoing, outgoingAt } from './outgoing.ts'
@@ -138,7 +138,7 @@ export class SharingGate {
         advise`'${path}' contains the private folder '${inner.options.name}', which would be stored unencrypted; choose a path inside or beside it, or use '${commands.send('PATH')}'`,
       )
 
-    const allowed = await this.#withoutDenied(outgoing, { signal })
+    const allowed = await withoutDenied(this.#deps, outgoing, { signal })
     const lease = store.lease('snapshot for other people', { isForLink: true })
     try {
       await using writer = store.writer(lease)
@@ -151,20 +151,6 @@ export class SharingGate {
     } catch (error) {
       lease[Symbol.dispose]()
       throw error
-    }
-  }
-
-  /** A denied directory has other CIDs once it changes, so a snapshot leaves it out. Throws CONTENT_DENIED. */
-  async #withoutDenied(outgoing: Outgoing, options: Abortable): Promise<Outgoing> {
-    const rules = (await this.#deps.reading.takedowns(options))?.rules
-    if (!rules || rules.isEmpty) return outgoing
-
-    const isDenied = (path: string): boolean => pathsOfPlace(placeOnDisk(path)).some((place) => rules.deniesPath(place))
-    if (isDenied(outgoing.path)) throw contentDenied()
-
-    return {
-      ...outgoing,
-      isLeftOut: (path, isFolder) => outgoing.isLeftOut(path, isFolder) || (isFolder && isDenied(path)),
     }
   }
 
@@ -190,7 +176,8 @@ export class SharingGate {
 
     const pass = async (content: Content, resolved: Resolved, signal: AbortSignal): Promise<T> => {
       const given = { ref, source: source ?? sources.source() }
-      const guard = isForTakedown ? undefined : (await reading.takedowns({ signal }))?.guard
+      const takedowns = isForTakedown ? undefined : await reading.takedowns({ signal })
+      const guard = takedowns?.guard
       guard?.requireGiven(given)
       for (const { name } of resolved.ipnsNames ?? []) guard?.requireName(name)
 
@@ -212,8 +199,14 @@ export class SharingGate {
         return await work({ content, resolved, given, isInFolder: false, writer, signal, select })
       }
 
-      const select: Passage['select'] = (how = {}) =>
-        this.#selectInFolder(foundFolder, { content, resolved, writer, signal }, how)
+      const select: Passage['select'] = async (how = {}) => {
+        // The folder may have changed since the REF was resolved. All that follows reads one and the same state.
+        const view = await this.viewOf(foundFolder, content, { path: resolved.path, signal })
+        await takedowns?.movedPlaces.follow({ source: foundFolder, folderIds: given.source?.folderIds }, view)
+        guard?.requireGiven(given)
+
+        return await this.#selectInFolder(foundFolder, view, { content, resolved, writer, signal }, how)
+      }
       return await work({ content, resolved, given, isInFolder: true, writer, signal, select })
     }
     return reading.run(ref, 'link', { ...options, restrict }, pass)
@@ -221,11 +214,10 @@ export class SharingGate {
 
   async #selectInFolder(
     folder: string,
+    view: FolderView,
     { content, resolved, writer, signal }: Pick<Passage, 'content' | 'resolved' | 'signal'> & { writer: BlockWriter },
     { locate = async (_view, path) => path, dropsHidden = false }: SelectOptions,
   ): Promise<Selected> {
-    // The folder may have changed since the REF was resolved. All that follows reads one and the same state.
-    const view = await this.viewOf(folder, content, { path: resolved.path, signal })
     const path = await locate(view, await storedFormOf(view, resolved.path))
     const names = path === '' ? [] : path.split('/')
 

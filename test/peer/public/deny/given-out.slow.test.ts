@@ -1,10 +1,17 @@
 // `deny add` finds what `link` and `publish` have given out, and a denied directory stays so when it changes.
 import assert from 'node:assert/strict'
-import { renameSync, rmSync } from 'node:fs'
+import { readdirSync, renameSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
+import { systemClock } from '../../../../src/base/clock.ts'
+import { silentLog } from '../../../../src/base/log.ts'
+import { partsOf } from '../../../../src/interfaces/library/open.ts'
+import { followMovesOf } from '../../../../src/peer/ground/folders/denied-moves.ts'
+import { pathsOfPlace } from '../../../../src/peer/node/deny/places.ts'
+import { DenyRules } from '../../../../src/peer/node/deny/rules.ts'
 import { storeOf } from '../../../interfaces/library/peers.ts'
+import { until } from '../../../twins/until.ts'
 import { openOwner } from '../../sharing/gate/owner.ts'
-import { fetchTo } from '../../sharing/tickets/guest.ts'
+import { fetchTo, sending } from '../../sharing/tickets/guest.ts'
 import { statusAt } from './site.ts'
 
 const { owner, at, write } = await openOwner({ 'public.gateway': '127.0.0.1:0' })
@@ -73,6 +80,81 @@ test('a denied directory stays so when it changes, and equal files elsewhere are
 
   await owner.deny.remove('ref:club/album')
   assert.deepEqual(await statuses(`${later[1]}/album/photo.txt`), [200])
+})
+
+test('a denied directory stays so when it or its parent is moved, and it then changes', async () => {
+  await share('moving', { 'year/album/photo.txt': 'photo', 'year/good.txt': 'good' })
+  const top = await linked('moving')
+  await owner.deny.add('moving/year/album')
+
+  const moves = [
+    ['year/album', 'year/renamed', 'year/renamed'],
+    ['year', 'past', 'past/renamed'],
+    ['past/renamed', 'past/renamed.old', 'past/renamed.old'],
+  ]
+  for (const [from, to, album] of moves) {
+    renameSync(at(`moving/${from}`), at(`moving/${to}`))
+    await share('moving', { [`${album}/notice.txt`]: `moved to ${to}` })
+
+    await assert.rejects(owner.links.create(`moving/${album}`), { code: 'CONTENT_DENIED' })
+    for (const url of [await linked('moving'), await published('moving')])
+      assert.deepEqual(await statuses(`${url}/${album}/photo.txt`, `${url}/?format=zip`), [410, 410], to)
+  }
+
+  // A rule for another directory at the first path does not replace it.
+  await share('moving', { 'year/album/other.txt': 'other' })
+  await owner.deny.add('moving/year/album')
+  const urls = [`${top}/past/renamed.old/photo.txt`, `${top}/past/good.txt`]
+  assert.deepEqual(await statuses(...urls), [410, 200])
+  const { ticket } = await owner.links.create('moving/past', { ticket: true })
+  await assert.rejects(fetchTo(at('moved-by-ticket'), ticket), /taken down/)
+
+  await owner.deny.remove('moving/year/album')
+  assert.deepEqual(await statuses(...urls), [200, 200])
+})
+
+test('a move is stored although nothing asks for the folder, since its history expires', async () => {
+  await share('quiet', { 'album/photo.txt': 'photo' })
+  await owner.deny.add('quiet/album')
+  renameSync(at('quiet/album'), at('quiet/moved'))
+  await owner.folders.scan('quiet')
+
+  const { reading, rpc } = partsOf(owner).local
+  const timers = []
+  const clock = { timer: (_delayMs, fire) => void timers.push(fire) }
+  const stop = followMovesOf({ reading, clock, log: silentLog }, rpc.deps.needOnline())
+  timers[0]()
+  await until('the next round is planned', () => timers.length === 2)
+  stop()
+
+  const stored = new DenyRules({ store: storeOf(owner), clock: systemClock, log: silentLog })
+  await stored.load()
+  assert.ok(stored.deniesPath(pathsOfPlace({ source: 'quiet', names: ['moved'] })[0]))
+})
+
+test('local files go out without a denied directory of a folder, although it has changed', async () => {
+  write({ 'desk/sent/bad/a.txt': 'sent a', 'desk/sent/good.txt': 'sent good' })
+  await owner.folders.share(at('desk/sent'), { yes: true })
+  await owner.folders.scan('sent')
+  await using earlier = await sending(owner, at('desk/sent'))
+  write({ 'desk/sent/bad/b.txt': 'sent b' })
+  await owner.folders.scan('sent')
+
+  await owner.deny.add('sent/bad')
+  await assert.rejects(fetchTo(at('sent-earlier'), earlier.ticket), /taken down/)
+
+  renameSync(at('desk/sent/bad'), at('desk/sent/moved'))
+  write({ 'desk/sent/moved/c.txt': 'sent c' })
+  await owner.folders.scan('sent')
+
+  await using later = await sending(owner, at('desk'))
+  await fetchTo(at('sent-later'), later.ticket)
+  assert.deepEqual(readdirSync(at('sent-later/sent')), ['good.txt'])
+  for (const path of ['moved', 'moved/a.txt'])
+    await assert.rejects(sending(owner, at(`desk/sent/${path}`)), { code: 'CONTENT_DENIED' })
+
+  const snapshot = await linked(at('desk'))
+  assert.deepEqual(await statuses(`${snapshot}/sent/good.txt`, `${snapshot}/sent/moved/a.txt`), [200, 404])
 })
 
 test('a path outside shared folders reaches its snapshots, also after it has changed', async () => {
