@@ -149,6 +149,8 @@ export interface LeaseOptions {
   isHeldNext?: boolean
   /** The blocks are going to be pinned, so an open peer's capacity limits them. Default: `isHeldNext`. */
   isForPin?: boolean
+  /** With `isForPin`: the capacity applies, but the root is kept without a pin, and its blocks are served as cached. */
+  isOnlyLimited?: boolean
   /**
    * For content that is only read. The lease protects nothing, and its writers store blocks only while the cache has
    * room, so a block that was put may be absent afterwards.
@@ -254,6 +256,8 @@ export interface BlockWriter extends AsyncDisposable {
    * or written exactly those bytes.
    */
   putCloned?(cid: CID, range: CloneRange, options?: Abortable): Promise<void>
+  /** For a block that a fetch has received and does not put. It may be served from memory or from a user's file. */
+  notePassing?(cid: CID): void
   /** Brings a block that is already here under this writer's lease; false if it is not here. */
   touch(cid: CID): boolean
   /** The size of the blocks that `put` has found new. Undefined once a commit has begun, or a file was referred to. */

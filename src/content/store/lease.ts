@@ -14,6 +14,7 @@ export class StoreLease implements Lease {
   readonly isHeld: boolean
   readonly isHeldNext: boolean
   readonly isForPin: boolean
+  readonly isOnlyLimited: boolean
   readonly pinRoots: CID[] | undefined
   readonly isCache: boolean
   readonly isLasting: boolean
@@ -29,6 +30,7 @@ export class StoreLease implements Lease {
       isHeld = false,
       isHeldNext = false,
       isForPin = isHeldNext,
+      isOnlyLimited = false,
       isCache = false,
       isLasting = false,
       isUnpinned = false,
@@ -42,6 +44,7 @@ export class StoreLease implements Lease {
     this.isHeld = isHeld
     this.isHeldNext = isHeldNext
     this.isForPin = isForPin
+    this.isOnlyLimited = isOnlyLimited
     this.pinRoots = isForPin ? [] : undefined
     this.isCache = isCache
     this.isLasting = isLasting

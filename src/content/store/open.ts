@@ -358,6 +358,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return lease
   }
 
+  hasLease(matches: (lease: LeaseOptions) => boolean | undefined): boolean {
+    return this.#leases.values().some(matches)
+  }
+
   beginFetch(purpose: string, root: CID): UnfinishedFetch {
     return this.grace.beginFetch(purpose, root)
   }

@@ -187,7 +187,6 @@ export class StoreWriter implements BlockWriter {
 
   /** Stores a block as a reference to a user's file. The location is kept while the catalog lists the block. */
   async putReference({ cid }: Block, reference: BlockReference, options: Abortable = {}): Promise<void> {
-    this.#onWritten?.(cid)
     await this.#refer(cid, reference, uses.listed, options)
   }
 
@@ -198,6 +197,7 @@ export class StoreWriter implements BlockWriter {
 
   /** Records a block's location. With the use `listed`, the block also gets a catalog entry. */
   async #refer(cid: CID, reference: BlockReference, use: number, options: Abortable): Promise<void> {
+    this.#onWritten?.(cid)
     if (this.#isFull()) await this.#waitForRoom(options)
     this.#throwFailure()
     if (impliedBytes(cid)) return
@@ -234,6 +234,10 @@ export class StoreWriter implements BlockWriter {
     this.#backlog.items++
     this.newBytes = undefined
     this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset })
+  }
+
+  notePassing(cid: CID): void {
+    this.#onWritten?.(cid)
   }
 
   touch(cid: CID): boolean {

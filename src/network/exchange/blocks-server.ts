@@ -148,11 +148,13 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
 
   for (const cid of cids) {
     // If this peer is still receiving the block, wait for it.
-    const recent = recentBlocksFor(deps, cid)
+    let recent = recentBlocksFor(deps, cid)
     const arrival = recent?.arrival(cid)
     if (arrival) {
       await queue.sendAll()
       await waitWithKeepAlives(arrival, stream, deps)
+      // A block may be withheld from the moment it arrives.
+      recent = recentBlocksFor(deps, cid)
     }
 
     const recentBytes = recent?.get(cid)

@@ -391,6 +391,8 @@ export class Session implements FetchSession {
       if (this.#arrivals.isKept(block.cid)) {
         this.#asSibling.unflushed.add(block.cid, from)
         await this.#deps.writer.put(block, { signal: this.#stop.signal })
+      } else {
+        this.#deps.writer.notePassing?.(block.cid)
       }
       this.#arrivals.deliver(block)
     } catch (error) {

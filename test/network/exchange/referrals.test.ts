@@ -87,6 +87,36 @@ test('a received block leaves memory once the store has it', () => {
   assert.deepEqual(passing.get(second.cid), new Uint8Array(second.bytes))
 })
 
+test('a block that is withheld when it arrives is not passed on to a peer that waits for it', async () => {
+  const clock = { monotonicMs: () => 0, timer: () => () => {} }
+  const [{ cid, bytes }] = dagOf({ leaves: 1, leafBytes: 1024 }).leaves
+  const recent = new PassingBlocks(clock, emptyStore)
+  recent.expect(cid)
+
+  let hasArrived = false
+  const arrival = recent.arrival(cid)
+  recent.arrival = () => {
+    hasArrived = true
+    recent.settle(cid, bytes, 1)
+    return arrival
+  }
+
+  const questions = [[encodeQuestion('want', [cid])]]
+  const written = []
+  const channel = {
+    peer: 'fetcher',
+    gone: new AbortController().signal,
+    read: async () => questions.shift(),
+    write: async (pieces) => void written.push(Buffer.concat(pieces)),
+    close: async () => {},
+  }
+  const deps = { recent, clock, held: newMemoryBudgets(), upload: { bytesPerSecond: 1e9 }, onSent() {} }
+  await serveBlocks(channel, { ...deps, mayGet: () => !hasArrived })
+
+  assert.ok(hasArrived)
+  assert.ok(!Buffer.concat(written).includes(Buffer.from(bytes)))
+})
+
 test('a block from memory is sent whole and counted, although its copy is freed as soon as it is written', async () => {
   const clock = { monotonicMs: () => 0, timer: () => () => {} }
   const [{ cid, bytes }] = dagOf({ leaves: 1, leafBytes: 512 * 1024 }).leaves

@@ -9,6 +9,7 @@ import type { Refusal } from './verdict.ts'
 const reasons: Record<Exclude<Refusal, 'denied'>, string> = {
   link: 'it is the content of a link, and is not pinned',
   ended: 'its pin was removed or has expired',
+  unchecked: 'its pin is not complete, and has not been checked against the takedowns',
   unlisted: "this home directory has a cluster's content, so only pins added in the open network are announced",
 }
 

@@ -40,6 +40,12 @@ export class BufferedRows {
     this.#changes.set(row, value)
   }
 
+  /** Like `set`, but the row is durable with the store's next commit at the latest, without the other changes. */
+  setAhead(row: string, value: Uint8Array): Promise<void> {
+    this.set(row, value)
+    return this.#table.write([{ put: row, value }], { isDeferred: true })
+  }
+
   /** In no particular order. Rows may change during the iteration. */
   *below(prefix: string): Generator<[row: string, value: Uint8Array]> {
     const changed = new Set(this.#changes.keys().filter((row) => row.startsWith(prefix)))

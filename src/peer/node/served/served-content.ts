@@ -7,7 +7,8 @@
 //   a link or lasting ticket      its holder   are marked (marks.ts); the holder reads below it (holder-blocks.ts)
 //
 // Takedowns apply above all of them (denied-blocks.ts). No public root gains a withheld block merely by linking to it
-// (clearances.ts), so a block is public exactly if it is counted.
+// (clearances.ts), so a block is public exactly if it is counted. While there are rules, the new blocks of a pin are
+// marked until its root has been checked and counted.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -18,10 +19,12 @@ import { TurnsByKey } from '../../../base/turns.ts'
 import type { Worker } from '../../../base/worker.ts'
 import { isClusterPin } from '../../../content/pins/pin.ts'
 import type { Store } from '../../../content/store/open.ts'
+import { hasRows } from '../../../content/store/table.ts'
 import { type Block, codecs, isPrivateBlock } from '../../../core/block.ts'
 import type { LeaseOptions, LinksOf } from '../../../core/ports.ts'
 import { isLeaf, type WalkDeps, walkBlocks } from '../../../core/walk.ts'
 import { clusterTables, linkRootPrefix, publicRootPrefix } from '../../home/tables.ts'
+import { entriesTable } from '../deny/own-rules.ts'
 import type { Takedowns } from '../deny/takedowns.ts'
 import { Clearances } from './clearances.ts'
 import { storedDenials } from './denied-blocks.ts'
@@ -29,7 +32,7 @@ import { Marks } from './marks.ts'
 import { ParentCounts } from './parent-counts.ts'
 import { PinFollower } from './pin-follower.ts'
 import { BufferedRows, rowOfNode } from './rows.ts'
-import { type BlockFacts, type Reach, type Refusal, refusalOf, refusalWithoutRules } from './verdict.ts'
+import { type BlockFacts, type Mark, type Reach, type Refusal, refusalOf, refusalWithoutRules } from './verdict.ts'
 
 /**
  * Which roots are public. `new pins`: those of an open peer whose store also has a cluster's content (see
@@ -66,6 +69,8 @@ export class ServedContent implements AsyncDisposable {
   #kind: PublicRoots
   /** Undefined while the peer is offline. */
   #takedowns: Rules | undefined
+  /** Read when it is first needed while the peer is offline. */
+  #hasStoredRules: boolean | undefined
   #prepared: Promise<void> | undefined
 
   /** Without a running peer, the pins count as public if `isOpen`, or if they did in the last run. */
@@ -90,7 +95,7 @@ export class ServedContent implements AsyncDisposable {
     })
     this.#facts = {
       isDenied: (cid) => this.#takedowns?.publicGuard.refuses(cid) === true,
-      markOf: (cid) => (this.isOpen ? this.#marks.of(cid) : undefined),
+      markOf: (cid) => this.#markOf(cid),
       isBelowPublicRoot: (cid) => this.#isSingleBlockPin(cid) || this.#counts.has(cid),
       leadsToPin: (cid) => this.#kind === 'pins' && store.pins.paths.has(cid),
       isUnpinnedWrite: ({ multihash }) => store.loose.keeps(multihash.bytes) || store.grace.hasWrite(multihash.bytes),
@@ -121,6 +126,7 @@ export class ServedContent implements AsyncDisposable {
     this.#takedowns = takedowns
     scope.defer(() => {
       this.#takedowns = undefined
+      this.#hasStoredRules = undefined
     })
 
     this.#prepared = this.#prepare()
@@ -238,7 +244,12 @@ export class ServedContent implements AsyncDisposable {
   async forgetCollected(options: Abortable): Promise<void> {
     const { store, clock } = this.#deps
     // A lost block may return with its disk.
-    if (!store.hasLosses) await this.#marks.forgetCollected((cid) => store.readable.has(cid), clock, options)
+    if (store.hasLosses) return
+
+    // These marks precede the commit of their blocks.
+    const mayBeComing = (mark: string): boolean =>
+      store.hasLease((lease) => (mark === 'link' ? lease.isForLink : mark === 'unchecked' && lease.isForPin))
+    await this.#marks.forgetCollected((cid, mark) => store.readable.has(cid) || mayBeComing(mark), clock, options)
   }
 
   /** Ends long changes, which the next start repeats. */
@@ -255,6 +266,23 @@ export class ServedContent implements AsyncDisposable {
   get #storedKind(): PublicRoots {
     const value = this.#rows.get(kindRow)
     return value ? (Buffer.from(value).toString() as PublicRoots) : 'publications'
+  }
+
+  /** Whether the new blocks of a pin wait for its root. With `new pins`, only counted blocks are served anyway. */
+  get #checksPins(): boolean {
+    if (this.#kind !== 'pins') return false
+    if (this.#takedowns) return !this.#takedowns.rules.isEmpty
+
+    this.#hasStoredRules ??= hasRows(this.#deps.store.table(entriesTable))
+    return this.#hasStoredRules
+  }
+
+  #markOf(cid: CID): Mark | undefined {
+    if (!this.isOpen) return undefined
+
+    const mark = this.#marks.of(cid)
+    if (mark || !this.#marks.isUnchecked(cid)) return mark
+    return this.#checksPins ? 'unchecked' : undefined
   }
 
   async #prepare(): Promise<void> {
@@ -288,7 +316,8 @@ export class ServedContent implements AsyncDisposable {
     return new Clearances({
       walking: this.#walking,
       withholdsAny: () => this.isOpen && (this.#kind === 'new pins' || !this.#marks.isEmpty || !denied().isEmpty),
-      isWithheld: (cid) => denied().has(cid) || !this.isOffered(cid),
+      // An unchecked block has been written for a pin, so a resumed fetch need not get it again.
+      isWithheld: (cid) => denied().has(cid) || (!this.isOffered(cid) && this.#markOf(cid) !== 'unchecked'),
       isNamedByRule: (cid) => this.#takedowns?.rules.verdictOnBlock(cid) === 'denied',
       isOwn: (cid) => denied().has(cid) || this.#marks.wasOwn(cid),
       covers: (node) => this.#counts.covers(node),
@@ -296,15 +325,23 @@ export class ServedContent implements AsyncDisposable {
     })
   }
 
-  #noteWritten(cid: CID, { isForLink, isForPin, isUnpinned, isHeld }: LeaseOptions): void {
+  #noteWritten(cid: CID, { isForLink, isForPin, isOnlyLimited, isUnpinned, isHeld }: LeaseOptions): void {
     if (!this.isOpen) return
 
     if (isForLink) this.#marks.add('link', cid)
+    if (isForPin && !isOnlyLimited && this.#checksPins) this.#markIfNew(cid)
     if (isForPin || isUnpinned || isHeld) this.clearances.noteSupplied(cid)
 
     // A write without a pin is public too, if it comes after the link.
     if (!isForPin && (isUnpinned || isHeld)) this.#marks.weaken(cid)
     if (this.hasUnsaved) this.#pins.saveSoon()
+  }
+
+  #markIfNew(cid: CID): void {
+    const { store, log } = this.#deps
+    if (store.readable.has(cid) || this.#facts.isBelowPublicRoot(cid)) return
+
+    void this.#marks.addUnchecked(cid).catch(logged(log, 'note a block that is withheld'))
   }
 
   #noteListed(cid: CID): void {

@@ -7,8 +7,11 @@ import type { CID } from 'multiformats/cid'
  */
 export type Reach = 'roots' | 'store'
 
-/** Why a block is withheld unless a public root has it. `link`: a link or ticket has had it. `ended`: its pin has ended. */
-export type Mark = 'link' | 'ended'
+/**
+ * Why a block is withheld unless a public root has it. `link`: a link or ticket has had it. `ended`: its pin has ended.
+ * `unchecked`: it has come for a pin that has not been checked against the rules.
+ */
+export type Mark = 'link' | 'ended' | 'unchecked'
 
 /** `unlisted`: no public root has the block. */
 export type Refusal = Mark | 'denied' | 'unlisted'

@@ -230,7 +230,8 @@ export class NameFollower extends WakeableWorker {
     this.standing = { state: 'updating' }
 
     const reserve = new ReserveWatch(store.room)
-    using lease = store.lease(`follow ${before.ref}`, { isForPin: true, beforeWrite: reserve.guard() })
+    const leaseOptions = { isForPin: true, isOnlyLimited: !before.isPinned, beforeWrite: reserve.guard() }
+    using lease = store.lease(`follow ${before.ref}`, leaseOptions)
     const previous = await StoredVersion.of(store, before.current?.cid, options)
     const { cid, parents, sources } = await source.fetch({ ...options, resolved, previous, lease, reserve })
 

@@ -5,10 +5,12 @@ import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
+import { Block, codecs } from '../../../../src/core/block.ts'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { ExchangeError } from '../../../../src/network/exchange/errors.ts'
 import { Session } from '../../../../src/network/exchange/fetch-session.ts'
 import { Home } from '../../../../src/peer/home/home.ts'
+import { DeniedBlocks } from '../../../../src/peer/node/served/denied-blocks.ts'
 import { PinFollower } from '../../../../src/peer/node/served/pin-follower.ts'
 import { openPeer } from '../../../../src/peer/operations/open.ts'
 import { serve, treeOf } from '../../../interfaces/kubo/client.ts'
@@ -16,7 +18,8 @@ import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
 import { addText, homesFor, open } from '../../../network/open/homes.ts'
 import { until } from '../../../twins/until.ts'
 import { legacyHashOf, listOf } from '../../public/deny/site.ts'
-import { componentsOf, directoryWith } from './ways.ts'
+import { strangerAt } from '../../public/publishing/stranger.ts'
+import { componentsOf, directoryWith, waysOut } from './ways.ts'
 
 const addFiles = async (peer, texts, options) =>
   (
@@ -298,4 +301,107 @@ test('a denied directory of a label stays denied in the next pin with that label
   await writeFile(path('web/bad/new'), 'web/bad/new')
   await peer.add(path('web'))
   assert.deepEqual(givenOf(peer, 'web/good', 'web/bad/old', 'web/bad/new'), ['web/good'])
+})
+
+/** Stores files as an add does that ends before its pin exists. */
+async function interruptedAdd(store, ...texts) {
+  using lease = store.lease('add', { isHeldNext: true })
+  await using writer = store.writer(lease)
+  for (const text of texts) await writer.put(Block.of(codecs.raw, Buffer.from(text)))
+  await writer.flush()
+}
+
+test('with a rule, the new blocks of a pin get out in no way before its root is checked', async (t) => {
+  const { peer, client, start, path } = await started(t, { ...open, gateway: '127.0.0.1:0' })
+  const other = await start('other', { ...open, bootstrap: peer.identity().addresses })
+  await using asker = await strangerAt(peer.identity().addresses[0])
+  const place = { owner: peer, client, asker, status: await peer.status() }
+  // The public gateway answers only once the root has entered.
+  const exits = Object.entries(waysOut).filter(([name]) => !/public gateway|routing API/.test(name))
+  const ways = {
+    add: (_root, texts) => addFiles(peer, texts),
+    import: async (root) => await peer.importCar(await buffer(other.exportCar(root))),
+    'pin add': (root) => peer.pinAdd(root),
+    'get --pin': (root) => peer.get(root, { pin: true, output: path('got') }),
+    follow: async (root) => await peer.pinAdd((await other.names.publish(root)).name, { follow: true }),
+  }
+
+  const { admit } = DeniedBlocks.prototype
+  let beforeCheck = async () => {}
+  t.mock.method(componentsOf(peer).takedowns.withheld, 'admit', async function (...given) {
+    await beforeCheck()
+    await admit.apply(this, given)
+  })
+
+  for (const [name, pin] of Object.entries(ways)) {
+    const texts = [`bad/${name}`, `good/${name}`]
+    const root = await addFiles(other, texts)
+    const bad = (await other.addAll([{ path: name, content: texts[0] }])).cid
+    await peer.deny.add(bad)
+
+    const leaks = []
+    let checkCount = 0
+    beforeCheck = async () => {
+      checkCount++
+      for (const [exit, { gives }] of exits) if (await gives(place, rawBlock(texts[0]).cid)) leaks.push(exit)
+    }
+    await pin(root, texts)
+    assert.ok(checkCount > 0)
+    assert.deepEqual(leaks, [], name)
+    assert.deepEqual(givenOf(peer, ...texts), [texts[1]], name)
+  }
+})
+
+test('with a rule, what an unfinished pin has brought stays withheld, also after a crash', async (t) => {
+  const { peer, start, path } = await started(t)
+  await interruptedAdd(storeOf(peer), 'earlier')
+  await peer.deny.add(`${rawBlock('denied').cid}`)
+
+  // A crash loses all that was only going to be saved.
+  t.mock.method(componentsOf(peer).servedContent, 'save', async () => {})
+  await interruptedAdd(storeOf(peer), 'earlier', 'online', 'unpinned', 'resumed')
+  await addText(peer, 'unpinned', { pin: false })
+  assert.deepEqual(givenOf(peer, 'earlier', 'online', 'unpinned'), ['earlier', 'unpinned'])
+  await peer.close()
+
+  {
+    await using stopped = await openPeer({ home: new Home(path('peer')), online: false, doing: 'add', flags: open })
+    await interruptedAdd(stopped.rpc.deps.store, 'offline')
+  }
+
+  const again = await start('peer', open)
+  const texts = ['earlier', 'online', 'offline', 'unpinned', 'resumed']
+  assert.deepEqual(givenOf(again, ...texts), ['earlier', 'unpinned'])
+
+  // No peer has to send the block again, and it stays served when its version is replaced.
+  const directory = directoryWith(rawBlock('resumed'))
+  await again.blockstore.put(directory.cid, directory.bytes)
+  await again.pinAdd(`${directory.cid}`)
+  await addFiles(again, ['new'], { replaces: `${directory.cid}` })
+  assert.deepEqual(givenOf(again, ...texts), ['earlier', 'unpinned', 'resumed'])
+
+  await again.deny.remove(`${rawBlock('denied').cid}`)
+  assert.deepEqual(givenOf(again, ...texts), texts)
+})
+
+test('a collection before the commit of a block leaves it withheld', async (t) => {
+  const { peer } = await started(t)
+  await peer.deny.add(`${rawBlock('denied').cid}`)
+
+  using lease = storeOf(peer).lease('add', { isHeldNext: true })
+  await using writer = storeOf(peer).writer(lease)
+  await writer.put(Block.of(codecs.raw, Buffer.from('coming')))
+  await componentsOf(peer).servedContent.forgetCollected({})
+  await writer.flush()
+  assert.deepEqual(givenOf(peer, 'coming'), [])
+})
+
+test('with a rule, a follow without a pin is served like any download', async (t) => {
+  const { peer, start, path } = await started(t)
+  const other = await start('other', { ...open, bootstrap: peer.identity().addresses })
+  await peer.deny.add(`${rawBlock('denied').cid}`)
+
+  const { name } = await other.names.publish(await addFiles(other, ['followed']))
+  await peer.get(name, { follow: true, output: path('followed') })
+  assert.deepEqual(givenOf(peer, 'followed'), ['followed'])
 })
