@@ -188,6 +188,7 @@ async function start(
   const isNew = await home.isMissing()
   const wasStarted = hasKeys(home)
 
+  const started = Promise.withResolvers<void>()
   const opening = {
     home,
     online: true,
@@ -198,6 +199,7 @@ async function start(
     log,
     signal,
     hasDesktop: true,
+    started: started.promise,
   }
   await using peer = await confirmingOpen(context, { yes }, (yes) => openPeer({ ...opening, yes }))
   if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings, secretFile))
@@ -238,6 +240,7 @@ async function start(
   scope.defer(followNames(output, peer))
   // All modules are loaded now, so the compiled code can be cached.
   loaded()
+  started.resolve()
   await runUntilStopped({ output, signal }, deps)
 }
 

@@ -31,6 +31,8 @@ export interface OpenOptions extends LockedHomeOptions {
   fromEnvironment?: Partial<Config>
   /** Alerts may appear on the desktop. Default: no. */
   hasDesktop?: boolean
+  /** Resolves when the caller has finished its start, which costly upkeep waits for. Default: when the peer is open. */
+  started?: Promise<void>
 }
 
 /** Throws ALREADY_RUNNING, HOME_BUSY, HOME_INVALID, CONFIG_INVALID, and what store and network throw. */
@@ -46,12 +48,15 @@ export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
   // Only log a failure. The peer must open even on a full disk, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
 
-  const peer = createLocalPeer(realPorts({ store, outside, pieces, log }, config, options), config, scope.move())
+  const opened = Promise.withResolvers<void>()
+  const ports = realPorts({ store, outside, pieces, log }, config, options)
+  const peer = createLocalPeer({ ...ports, started: options.started ?? opened.promise }, config, scope.move())
   if (!online) return peer
 
   // The scope closes the peer if it fails to go online.
   scope.use(peer)
   await goOnline(peer, { store, log, config }, { doing, signal })
+  opened.resolve()
 
   // The peer is open, so take it out of the scope, which would close it.
   scope.move()

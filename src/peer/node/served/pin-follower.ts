@@ -45,6 +45,7 @@ interface FollowerDeps {
   store: Store
   rows: BufferedRows
   served: Served
+  started?: Promise<void> | undefined
   clock: Clock
   log: CountingLog
 }
@@ -58,6 +59,7 @@ export class PinFollower extends WakeableWorker {
   /** There may be notes that no running call handles. */
   #hasNotes = true
   #hasCollected = true
+  #isStarting: boolean
   #unreadDueMs = 0
   #saveDueMs: number | undefined
   #noteCount = 0
@@ -65,6 +67,9 @@ export class PinFollower extends WakeableWorker {
   constructor(deps: FollowerDeps) {
     super()
     this.#deps = deps
+    this.#isStarting = deps.started !== undefined
+    void deps.started?.then(() => this.#stopWaiting())
+
     deps.store.pins.follow = (edit, pin) => this.#follow(edit, pin)
     deps.store.onCollected = () => {
       this.#hasCollected = true
@@ -73,7 +78,8 @@ export class PinFollower extends WakeableWorker {
   }
 
   /** Resolves when the pins that were made before this run have entered. */
-  get caughtUp(): Promise<void> {
+  catchUp(): Promise<void> {
+    this.#stopWaiting()
     return this.#caughtUp.promise
   }
 
@@ -101,6 +107,8 @@ export class PinFollower extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rows, served, clock } = this.#deps
+    // Reading all pins would slow the start down.
+    if (this.#isStarting && !rows.get(completeRow)) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
 
     try {
       if (!rows.get(completeRow)) await this.#enterAll(signal)
@@ -123,6 +131,13 @@ export class PinFollower extends WakeableWorker {
 
     this.#saveDueMs ??= clock.monotonicMs() + saveDelayMs
     return { next: 'later', delayMs: Math.max(0, this.#saveDueMs - clock.monotonicMs()) }
+  }
+
+  #stopWaiting(): void {
+    if (!this.#isStarting) return
+
+    this.#isStarting = false
+    this.wake()
   }
 
   #follow({ root, isReplaced }: RootEdit, cid: CID): FollowedChange | undefined {

@@ -46,6 +46,8 @@ interface ServedDeps {
   clock: Clock
   random: Random
   log: CountingLog
+  /** Resolves when the peer's start is over. A missing index is built only then, unless a request needs it earlier. */
+  started?: Promise<void> | undefined
 }
 
 type Rules = Pick<Takedowns, 'rules' | 'withheld' | 'publicGuard'>
@@ -152,7 +154,7 @@ export class ServedContent implements AsyncDisposable {
 
   /** Resolves when the roots that were made before this call have entered. */
   async ready(signal: AbortSignal): Promise<void> {
-    if (this.isOpen) await abortable(this.#pins.caughtUp, signal)
+    if (this.isOpen) await abortable(this.#pins.catchUp(), signal)
     await abortable(Promise.allSettled(this.#running), signal)
   }
 

@@ -10,7 +10,7 @@ import type { SetupDeps } from '../setup/setup.ts'
 /** What a peer gets from outside: `openPeer` passes the real implementations, and the simulator its own. */
 export type PeerPorts = Omit<OnlineDeps, 'servedContent'> &
   Pick<ThumbnailsDeps, 'thumbnailCache'> &
-  Pick<SetupDeps, 'openOther'>
+  Pick<SetupDeps, 'openOther'> & { started?: Promise<void> | undefined }
 
 export interface PeerBase {
   ports: PeerPorts & Pick<OnlineDeps, 'servedContent'>

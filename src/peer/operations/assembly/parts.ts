@@ -41,8 +41,9 @@ export interface PeerParts extends PeerBase, ContentParts, FolderParts, SharingP
 }
 
 export function assembleParts(given: PeerPorts, config: Config, backgroundPins: WaitDeps['backgroundPins']): PeerParts {
-  const { store, linksOf, clock, random, log } = given
-  const servedContent = new ServedContent({ store, linksOf, clock, random, log }, { isOpen: config.network === 'open' })
+  const { store, linksOf, started, clock, random, log } = given
+  const servedDeps = { store, linksOf, started, clock, random, log }
+  const servedContent = new ServedContent(servedDeps, { isOpen: config.network === 'open' })
   const ports = { ...given, servedContent }
   const operations = new Operations()
   const isMember = (): boolean => clusterPins(state.pinning()) !== undefined

@@ -12,6 +12,7 @@ import { Session } from '../../../../src/network/exchange/fetch-session.ts'
 import { Home } from '../../../../src/peer/home/home.ts'
 import { DeniedBlocks } from '../../../../src/peer/node/served/denied-blocks.ts'
 import { PinFollower } from '../../../../src/peer/node/served/pin-follower.ts'
+import { ServedContent } from '../../../../src/peer/node/served/served-content.ts'
 import { openPeer } from '../../../../src/peer/operations/open.ts'
 import { serve, treeOf } from '../../../interfaces/kubo/client.ts'
 import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
@@ -404,4 +405,21 @@ test('with a rule, a follow without a pin is served like any download', async (t
   const { name } = await other.names.publish(await addFiles(other, ['followed']))
   await peer.get(name, { follow: true, output: path('followed') })
   assert.deepEqual(givenOf(peer, 'followed'), ['followed'])
+})
+
+test('a missing index is built after the start, or when a request needs it', async (t) => {
+  const { path } = await homesFor(t)
+  const listings = t.mock.method(ServedContent.prototype, 'publicRoots')
+  const flags = { ...open, listen: [], mdns: false, upnp: false }
+
+  for (const by of ['start', 'request']) {
+    listings.mock.resetCalls()
+    const { promise: started, resolve } = Promise.withResolvers()
+    await using peer = await openPeer({ home: new Home(path(by)), online: true, doing: 'start', flags, started })
+    assert.equal(listings.mock.callCount(), 0)
+
+    if (by === 'start') resolve()
+    else await peer.rpc.deps.needOnline().components.servedContent.ready(t.signal)
+    await until('the pins are listed', () => listings.mock.callCount() > 0)
+  }
 })
