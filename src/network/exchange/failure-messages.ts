@@ -4,7 +4,7 @@ import * as networkAdvice from '../../advice/network.ts'
 import { advise } from '../../base/suggestions.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { counted, formatTime } from '../../core/units.ts'
-import { ExchangeError } from './errors.ts'
+import { type ExchangeError, NoProvidersError } from './errors.ts'
 import type { Want } from './wants.ts'
 
 export interface FetchFailure {
@@ -26,7 +26,7 @@ export interface FetchFailure {
 export function noProvidersError(failure: FetchFailure): ExchangeError {
   const { cid } = failure
   const message = advise`no reachable peer supplied ${cid}: ${providerOutcomes(failure)}. ${networkAdvice.checkProvider}`
-  return new ExchangeError('NO_PROVIDERS', message, { retryable: true })
+  return new NoProvidersError(cid, message)
 }
 
 /** The most peers that a message names for each outcome. */

@@ -131,8 +131,11 @@ export async function releaseUnfinished({ store }: RpcDeps, request: BackgroundR
 }
 
 /** The error of a foreground fetch advises running the command again, which is not needed here. */
-export function whyUnfinished(request: BackgroundRequest, failure: { code: string; message: string }): string {
-  if (failure.code !== 'NO_PROVIDERS') return failure.message
+export function whyUnfinished(
+  request: BackgroundRequest,
+  failure: { code: string; message: string; isNotSent: boolean },
+): string {
+  if (failure.code !== 'NO_PROVIDERS' || failure.isNotSent) return failure.message
 
   const asksMembers = request.network === 'private' && !request.options.public
   return `no reachable ${asksMembers ? 'member' : 'peer'} has ${request.fetched.bytes > 0 ? 'the rest' : 'it'}`

@@ -13,6 +13,7 @@ import { eachOf } from '../../base/parallel.ts'
 import { Turns } from '../../base/turns.ts'
 import { requireKnownHash } from '../../core/block.ts'
 import type { Table } from '../../core/ports.ts'
+import { NotSentError } from '../ground/pins/withheld-blocks.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
 import { describeError, NodeError } from '../home/errors.ts'
 import {
@@ -42,7 +43,7 @@ import {
 
 export type RequestStatus = Verdict & { request: ServiceRequest }
 
-type Failure = ReturnType<typeof describeError>
+type Failure = ReturnType<typeof describeError> & { isNotSent: boolean }
 
 interface Entry<Request = StoredRequest> {
   request: Request
@@ -356,7 +357,7 @@ export class PinRequests {
       .run({ signal }, (signal) =>
         carryOut(this.#deps, request, { staysPublished: this.#isReplacedInVain(request), signal }),
       )
-      .then(() => undefined, describeError)
+      .then(() => undefined, failureOf)
 
     await this.#changes.run(async () => {
       // Every change stores a new object, so a different one means that the request has changed during the attempt.
@@ -437,6 +438,10 @@ function carryOut(
     return isQueued ? keepInBackground(deps, request, signal) : releaseUnfinished(deps, request)
 
   return isQueued ? keepRequested(deps, request, signal) : releaseRequested(deps, request, options)
+}
+
+function failureOf(error: unknown): Failure {
+  return { ...describeError(error), isNotSent: error instanceof NotSentError }
 }
 
 /** A fetch is given up if its content cannot be pinned. One of the API is also given up after too many attempts. */

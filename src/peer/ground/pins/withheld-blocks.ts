@@ -35,7 +35,7 @@ export async function fetchWithheld(
   const lacking = await servedContent.clearances.lackingBelow(root, { signal })
   // An own block has no clearance if it was still public when it was written.
   if (lacking.length === 0 || isOwn) return
-  if (!components) throw notSent(root, lacking[0]!)
+  if (!components) throw new NotSentError(root, lacking[0]!)
 
   using lease = store.lease(`pin add ${root}`, { isForPin: true })
   await using session = components.exchange.session(root, lease, { signal })
@@ -47,7 +47,7 @@ export async function fetchWithheld(
     })
   } catch (error) {
     const unsent = lacking.find(servedContent.clearances.isLacking)
-    throw unsent && codeOf(error) === 'NO_PROVIDERS' ? notSent(root, unsent, error) : error
+    throw unsent && codeOf(error) === 'NO_PROVIDERS' ? new NotSentError(root, unsent, error) : error
   }
 }
 
@@ -61,12 +61,15 @@ export async function completeRef(
   await fetchWithheld(pinning, cid, { signal })
 }
 
-function notSent(root: CID, block: CID, cause?: unknown): ExchangeError {
-  const what = root.equals(block) ? `${root}` : `${root} links to ${block}, which`
+/** A NO_PROVIDERS that the user can resolve, because the block is here. */
+export class NotSentError extends ExchangeError {
+  constructor(root: CID, block: CID, cause?: unknown) {
+    const what = root.equals(block) ? `${root}` : `${root} links to ${block}, which`
 
-  return new ExchangeError(
-    'NO_PROVIDERS',
-    advise`${what} is stored here but is not public, and no other peer has sent it; to make it public, run '${commands.pinAdd(`${block}`)}' first`,
-    { retryable: true, cause },
-  )
+    super(
+      'NO_PROVIDERS',
+      advise`${what} is stored here but is not public, and no other peer has sent it; to make it public, run '${commands.pinAdd(`${block}`)}' first`,
+      { retryable: true, cause },
+    )
+  }
 }

@@ -12,8 +12,10 @@ import { Seen } from '../../../content/files/read/dag.ts'
 import { inlineBytes, isPrivateBlock } from '../../../core/block.ts'
 import { ipnsKeyOf } from '../../../core/ipns-name.ts'
 import type { BlockReader, FetchReport, Lease, LinksOf } from '../../../core/ports.ts'
+import { unsuppliedBlockOf } from '../../../network/exchange/errors.ts'
 import { isOwnIpnsName } from '../../ground/pins/pin-of-ref.ts'
 import { type PathTarget, resolveWithParents } from '../../ground/pins/pinned-path.ts'
+import { NotSentError } from '../../ground/pins/withheld-blocks.ts'
 import { type Content, contentOf } from '../../ground/reading/content.ts'
 import { type MatchedRef, resolveRef } from '../../ground/reading/refs.ts'
 import { withFetchLimit } from '../../ground/reading/size-limit.ts'
@@ -96,9 +98,15 @@ export class VersionSource implements AsyncDisposable {
   async fetch(request: FetchRequest): Promise<Fetched> {
     if (this.#isPrivate) return await this.#fetch(request, { isOutside: true })
 
-    return await this.#fetch(request, { isOutside: false }).catch((error: unknown) => {
+    try {
+      return await this.#fetch(request, { isOutside: false })
+    } catch (error) {
       if (!(error instanceof WithheldLink)) throw error
-      return this.#fetch(request, { isOutside: true })
+    }
+
+    return await this.#fetch(request, { isOutside: true }).catch((error: unknown) => {
+      const block = unsuppliedBlockOf(error)
+      throw block && this.#isWithheld(block) ? new NotSentError(request.resolved.root, block, error) : error
     })
   }
 
@@ -124,10 +132,9 @@ export class VersionSource implements AsyncDisposable {
       ? await (await this.#openOutside()).contentOf(root, { signal, onProgress, beforeWrite })
       : contentOf({ store: ports.readable, online }, { root, lease, signal, onProgress })
 
-    const { isLacking } = online.components.servedContent.clearances
     const checked = (cid: CID): CID => {
       if (isPrivateBlock(cid)) throw new FilesError('DAG_INVALID', 'it links to a block of a private folder')
-      if (!isOutside && isLacking(cid) && ports.readable.has(cid)) throw new WithheldLink()
+      if (!isOutside && this.#isWithheld(cid)) throw new WithheldLink()
       return cid
     }
     const reader: BlockReader = {
@@ -152,6 +159,11 @@ export class VersionSource implements AsyncDisposable {
       content.noteFailure?.(error)
       throw error
     }
+  }
+
+  #isWithheld(cid: CID): boolean {
+    const { ports, state } = this.#deps
+    return state.needOnline().components.servedContent.clearances.isLacking(cid) && ports.readable.has(cid)
   }
 
   async #copyIn(

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../../../src/core/block.ts'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
-import { ExchangeError } from '../../../../src/network/exchange/errors.ts'
+import { ExchangeError, NoProvidersError } from '../../../../src/network/exchange/errors.ts'
 import { Session } from '../../../../src/network/exchange/fetch-session.ts'
 import { Home } from '../../../../src/peer/home/home.ts'
 import { DeniedBlocks } from '../../../../src/peer/node/served/denied-blocks.ts'
@@ -422,4 +422,24 @@ test('a missing index is built after the start, or when a request needs it', asy
     else await peer.rpc.deps.needOnline().components.servedContent.ready(t.signal)
     await until('the pins are listed', () => listings.mock.callCount() > 0)
   }
+})
+
+test('a follow and a background pin name the withheld block that blocks them', async (t) => {
+  const { peer, start } = await started(t)
+  const other = await start('other', { ...open, bootstrap: peer.identity().addresses })
+  const secret = rawBlock('secret')
+  const bait = directoryWith(secret)
+  await peer.pinRemove(await addText(peer, 'secret'))
+  await other.blockstore.put(bait.cid, bait.bytes)
+  const { name } = await other.names.publish(`${bait.cid}`)
+
+  const reason = new RegExp(`links to ${secret.cid}, which is stored here but is not public`)
+  const giveUp = () => Promise.reject(new NoProvidersError(secret.cid, 'nobody has it'))
+  t.mock.method(Session.prototype, 'fetchAgain', giveUp)
+  // The second fetch is the one that may not use this store.
+  t.mock.method(Session.prototype, 'fetchDag').mock.mockImplementationOnce(giveUp, 1)
+  await assert.rejects(peer.pinAdd(name, { follow: true }), { code: 'NO_PROVIDERS', message: reason })
+
+  await peer.pinAdd(`${bait.cid}`, { background: true })
+  await until('the pin says why', async () => reason.test((await Array.fromAsync(peer.pinList()))[0]?.why))
 })
