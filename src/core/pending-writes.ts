@@ -3,18 +3,23 @@
 import { type Abortable, abortable } from '../base/abort.ts'
 
 export class PendingWrites {
-  #bytes = 0
+  readonly #bytes = { own: 0, stranger: 0 }
   #nextEnd = Promise.withResolvers<void>()
 
+  /** Of the user's own content and of replicas. A stranger's claim never stands in their way. */
   get bytes(): number {
-    return this.#bytes
+    return this.#bytes.own
+  }
+
+  get strangerBytes(): number {
+    return this.#bytes.stranger
   }
 
   /** The bytes count until the result is disposed of. */
-  add(bytes: number): Disposable {
-    this.#bytes += bytes
+  add(bytes: number, whose: 'own' | 'stranger' = 'own'): Disposable {
+    this.#bytes[whose] += bytes
     const end = (): void => {
-      this.#bytes -= bytes
+      this.#bytes[whose] -= bytes
       this.#nextEnd.resolve()
       this.#nextEnd = Promise.withResolvers()
     }

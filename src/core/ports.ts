@@ -166,8 +166,14 @@ export interface LeaseOptions {
   /** The blocks are only for the holder of a link, so an open peer withholds each as it is written. */
   isForLink?: boolean
   /** Decides whether each new block fits, and the store then frees no space for it. A writer waits for its promise. */
-  beforeWrite?: ((sizeBytes: number) => Promise<unknown> | undefined) | undefined
+  beforeWrite?: BeforeWrite | undefined
 }
+
+/** Returns a promise only if the writer must wait. */
+export type BeforeWrite = (sizeBytes: number) => Promise<unknown> | undefined
+
+/** How much a write has yet to store, at most. Undefined if that is unknown. */
+export type LeftBytes = () => Promise<number | undefined> | number | undefined
 
 /** A fetch whose blocks survive automatic garbage collections for a week, unless it is finished or canceled. */
 export interface UnfinishedFetch {
@@ -256,6 +262,8 @@ export interface BlockWriter extends AsyncDisposable {
    * or written exactly those bytes.
    */
   putCloned?(cid: CID, range: CloneRange, options?: Abortable): Promise<void>
+  /** Nothing is evicted for a write that would not fit anyway. `leftBytes` is called only on a full disk. */
+  expect?(leftBytes: LeftBytes): void
   /** For a block that a fetch has received and does not put. It may be served from memory or from a user's file. */
   notePassing?(cid: CID): void
   /** Brings a block that is already here under this writer's lease; false if it is not here. */

@@ -1,5 +1,5 @@
 // The reserves: the free space that each kind of write must leave on a disk. As a disk fills, the writes with the
-// largest reserve stop first. Pure.
+// largest reserve stop first. Only content/store/disk-space.ts compares them with the free space.
 
 import { MiB } from '../base/quantities.ts'
 
@@ -31,7 +31,3 @@ export const reserves = {
    */
   homeFileBytes: 8 * MiB,
 } as const
-
-export function reservedOf(totalBytes: number, { part, bytesMax }: Reserve): number {
-  return Math.min(bytesMax, Math.ceil(totalBytes * part))
-}

@@ -2,7 +2,7 @@
 // programs write to the disk too.
 import type { StatsFs } from 'node:fs'
 import { stat, statfs } from 'node:fs/promises'
-import { reservedOf, reserves } from '../../core/reserves.ts'
+import { type Reserve, reserves } from '../../core/reserves.ts'
 
 export interface DiskSpace {
   freeBytes: number
@@ -13,13 +13,27 @@ export interface DiskSpace {
   reserveBytes?: number
 }
 
-export function reserveOf({ totalBytes, reserveBytes }: DiskSpace): number {
-  return reserveBytes ?? reservedOf(totalBytes, reserves.content)
+/** The space that content leaves free, unless it has a `reserve` of its own kind. */
+export function reserveOf(
+  { totalBytes, reserveBytes }: DiskSpace,
+  { part, bytesMax }: Reserve = reserves.content,
+): number {
+  return reserveBytes ?? Math.min(bytesMax, Math.ceil(totalBytes * part))
 }
 
 /** The free bytes beyond the reserve. */
-export function spareOf(space: DiskSpace): number {
-  return Math.max(0, space.freeBytes - reserveOf(space))
+export function spareOf(space: DiskSpace, reserve?: Reserve): number {
+  return Math.max(0, space.freeBytes - reserveOf(space, reserve))
+}
+
+/** Also false for no bytes, if the reserve has been touched. */
+export function fitsBesideReserve(space: DiskSpace, neededBytes: number): boolean {
+  return space.freeBytes - neededBytes >= reserveOf(space)
+}
+
+/** What is lacking if this much is to leave twice the reserve; zero or less if nothing. */
+export function lackingForStranger(space: DiskSpace, neededBytes: number): number {
+  return neededBytes + reserveOf(space) - spareOf(space)
 }
 
 /** The room for new blocks: on the added disks if there are any, otherwise on the disk of the home directory. */
@@ -60,8 +74,8 @@ export async function isSameDisk(one: string, other: string): Promise<boolean> {
 }
 
 /**
- * Converts a `statfs` result to bytes. Its unit is `frsize`, which older versions of Node.js lack. `bsize` is only a
- * fallback, because it is too large on Docker Desktop's bind mounts.
+ * Converts a `statfs` result to bytes. Its unit is `frsize`. `bsize` is only a fallback for a file system that gives
+ * none, because it is too large on Docker Desktop's bind mounts.
  */
 export function spaceOf({ bavail, blocks, bsize, frsize }: StatsFs): DiskSpace {
   const unitBytes = frsize || bsize

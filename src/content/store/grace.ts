@@ -50,6 +50,7 @@ export class Grace {
   readonly #fetches: TransactionalTable
   /** By root: the same for released versions. */
   readonly #released: TransactionalTable
+  readonly #forgotten: string[] = []
   #rowCount = 0
   /** The blocks for `hasWrite`. Undefined until it is asked. */
   #unpinned: FingerprintSet | undefined
@@ -81,9 +82,12 @@ export class Grace {
     return false
   }
 
-  /** Within a transaction: starts the grace period of written blocks, which have added `addedBytes` to the store. */
-  noteWritten(keys: readonly Uint8Array[], addedBytes: number, { isForPin = false } = {}): void {
-    if (keys.length === 0) return
+  /**
+   * Within a transaction: starts the grace period of written blocks, which have added `addedBytes` to the store. Returns
+   * its row.
+   */
+  noteWritten(keys: readonly Uint8Array[], addedBytes: number, { isForPin = false } = {}): string | undefined {
+    if (keys.length === 0) return undefined
 
     const { catalog, clock } = this.#deps
     // Periods end on the hour, so that steady writes do not cause steady collections.
@@ -94,6 +98,12 @@ export class Grace {
     const value = Buffer.concat(keys.flatMap((key) => [varintBytes(key.byteLength), key]))
     this.#writes.prepare([{ put: row, value }])()
     catalog.counts.graceBytes += addedBytes
+    return row
+  }
+
+  /** The next collection ends these periods. It has room for that even on a full disk. */
+  forget(rows: readonly string[]): void {
+    for (const row of rows) this.#forgotten.push(row)
   }
 
   /** Whether a block is in the grace period of a write that has asked for no pin. */
@@ -174,6 +184,7 @@ export class Grace {
     const hash = seededHash(catalog.generation)
 
     await this.beside?.expire()
+    if (this.#forgotten.length > 0) await this.#writes.write(this.#forgotten.splice(0).map((row) => ({ delete: row })))
     await deleteRows(this.#writes, rowBatches(this.#writes, { to: sortable(nowMs) }))
     this.#unpinned = undefined
     const written = new FingerprintSet(hash)

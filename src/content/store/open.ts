@@ -50,7 +50,6 @@ import { FreshBlocks } from './fresh-blocks.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { Grace } from './grace.ts'
-import { GraceRoom } from './grace-room.ts'
 import { HashThreads } from './hash-threads.ts'
 import { LeafMarks } from './leaf-marks.ts'
 import { StoreLease } from './lease.ts'
@@ -61,6 +60,7 @@ import { PassingReader } from './passing.ts'
 import type { PinQuota } from './pin-quota.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
+import { DiskRoom } from './room.ts'
 import { StoredReads } from './stored-reads.ts'
 import { CatalogTable } from './table.ts'
 import { diskUserFiles, type UserFiles } from './user-files.ts'
@@ -129,7 +129,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly loose: LooseBlocks
   /** Keeps unpinned writes and unfinished fetches for a while. */
   readonly grace: Grace
-  readonly room: GraceRoom
+  readonly room: DiskRoom
   readonly quota: PinQuota
   /** Maps encrypted blocks to the local plaintext from which they can be recreated. */
   readonly aliases: Aliases
@@ -199,7 +199,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const evict = (): Promise<Collected> => this.gc({ signal: this.#closing.signal, keepsFetched: true })
     this.cache = new Cache({ catalog, clock, log, collect: evict })
     this.grace = new Grace({ catalog, clock, log })
-    this.room = new GraceRoom({ grace: this.grace, counts: catalog.counts, collect, log })
+    this.room = new DiskRoom({ grace: this.grace, counts: catalog.counts, collect, log })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
     this.loose = new LooseBlocks(catalog, () => this.#oldestLease())
     this.#garbage = new GarbageEstimate(catalog)

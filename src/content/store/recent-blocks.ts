@@ -14,7 +14,7 @@ import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import type { Catalog } from './catalog.ts'
-import { type DiskSpace, reserveOf } from './disk-space.ts'
+import { type DiskSpace, spareOf } from './disk-space.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import { CatalogTable } from './table.ts'
 
@@ -152,7 +152,7 @@ export class RecentBlocks {
 
   /** Limits the cache to half of the disk space that would be free without it, not counting the reserve. */
   readonly adapt = (space: DiskSpace): void => {
-    this.#diskLimitBytes = Math.max(0, space.freeBytes + this.bytes - reserveOf(space)) / 2
+    this.#diskLimitBytes = spareOf({ ...space, freeBytes: space.freeBytes + this.bytes }) / 2
     this.trim()
   }
 

@@ -29,6 +29,7 @@ import type {
   Clone,
   CloneRange,
   LeaseOptions,
+  LeftBytes,
   PreparedRows,
   PutOptions,
 } from '../../core/ports.ts'
@@ -41,7 +42,6 @@ import { diskGone, isUnreadable, StoreError, writeError } from './errors.ts'
 import { tagOf } from './file-ids.ts'
 import type { FreshBlocks } from './fresh-blocks.ts'
 import type { Grace } from './grace.ts'
-import type { GraceRoom } from './grace-room.ts'
 import { leafCodecOf } from './leaf-marks.ts'
 import { storeLimits } from './limits.ts'
 import { uses } from './locations.ts'
@@ -49,6 +49,7 @@ import { applyPendingBlock, type PendingBlock } from './pending-block.ts'
 import type { Allowance } from './pin-quota.ts'
 import type { StoreReferences } from './references.ts'
 import { packsOf } from './rewrite.ts'
+import type { DiskRoom, Write } from './room.ts'
 import { type Batch, clonesOf, Queue, smallLeavesOf } from './write-queue.ts'
 
 type Reader = Pick<BlockStore, 'get' | 'unverified'>
@@ -71,8 +72,8 @@ export interface WriterDeps {
   /** Learns of the large blocks that this writer has made durable. */
   fresh?: Pick<FreshBlocks, 'note'> | undefined
   /** Set if the written and touched blocks get a grace period. */
-  grace?: Pick<Grace, 'noteWritten'> | undefined
-  room?: Pick<GraceRoom, 'beforeWrite' | 'noteDiskFull'> | undefined
+  grace?: Pick<Grace, 'noteWritten' | 'forget'> | undefined
+  room?: Pick<DiskRoom, 'beforeWrite' | 'noteDiskFull' | 'noteEnded'> | undefined
   allowance?: Allowance | undefined
   /** Called for each block whose bytes a caller has brought, whether or not it is stored already. */
   onWritten?: (cid: CID) => void
@@ -115,6 +116,9 @@ export class StoreWriter implements BlockWriter {
    * location counts as one item until its commit has ended.
    */
   readonly #backlog = { items: 0, memoryBytes: 0 }
+  readonly #write: Write = { writtenBytes: 0 }
+  /** The grace periods of blocks that no flush has acknowledged. */
+  #unflushedGraceRows: string[] = []
   /** Set by `hold`. */
   #isHeld = false
   #failure: Error | undefined
@@ -160,8 +164,9 @@ export class StoreWriter implements BlockWriter {
 
     const measuring = this.#allowance?.beforeWrite(block)
     if (measuring) await abortable(measuring, options.signal)
-    const room = this.#leased.beforeWrite ? this.#leased : this.#room
-    const makingRoom = room?.beforeWrite?.(block.bytes.byteLength)
+    const { beforeWrite } = this.#leased
+    const sizeBytes = block.bytes.byteLength
+    const makingRoom = beforeWrite ? beforeWrite(sizeBytes) : this.#room?.beforeWrite(sizeBytes, this.#write)
     if (makingRoom) await abortable(makingRoom, options.signal)
     if (this.#isFull()) await this.#waitForRoom(options)
     // The writer may have been disposed of during the wait, and would then never commit this block.
@@ -171,7 +176,6 @@ export class StoreWriter implements BlockWriter {
     // A concurrent call may have put the same block meanwhile.
     if (this.#isPending(textOf(key), { countsReference: false })) return
 
-    const sizeBytes = block.bytes.byteLength
     this.#backlog.memoryBytes += sizeBytes
     this.#backlog.items++
     if (this.newBytes !== undefined) this.newBytes += sizeBytes
@@ -236,6 +240,10 @@ export class StoreWriter implements BlockWriter {
     this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset })
   }
 
+  expect(leftBytes: LeftBytes): void {
+    this.#write.leftBytes = leftBytes
+  }
+
   notePassing(cid: CID): void {
     this.#onWritten?.(cid)
   }
@@ -276,6 +284,7 @@ export class StoreWriter implements BlockWriter {
     // a second check could report a failure although the rows were written.
     if (!rows && this.#hasLostDisk) this.#fail(diskGone())
     this.#throwFailure()
+    this.#unflushedGraceRows = []
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -285,6 +294,10 @@ export class StoreWriter implements BlockWriter {
     // The writer is closed, so this commit discards the waiting blocks and deletes their files.
     this.#commit()
     await this.#lastCommit
+
+    // What a failed write has left must not fill the disk for a day, and so displace what was acknowledged.
+    if (codeOf(this.#failure) === 'STORE_FULL') this.#grace?.forget(this.#unflushedGraceRows)
+    this.#room?.noteEnded(this.#write)
 
     // If this fails, an outdated location is removed when it is next read.
     await this.#references
@@ -478,11 +491,12 @@ export class StoreWriter implements BlockWriter {
       if (hasFileChanged) this.#changedPaths.add(reference.path)
     }
 
-    this.#grace?.noteWritten(
+    const graceRow = this.#grace?.noteWritten(
       batch.blocks.map(({ key }) => key),
       Math.max(0, catalog.counts.uncollectedBytes - uncollectedBefore),
       { isForPin: this.#leased.isHeldNext === true },
     )
+    if (graceRow) this.#unflushedGraceRows.push(graceRow)
     batch.newBytes = catalog.counts.heldBytes - heldBefore
     this.#leased.newBytes += batch.newBytes
     batch.writeRows?.()

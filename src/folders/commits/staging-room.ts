@@ -2,8 +2,9 @@
 // being fetched for staging, counts as used.
 
 import type { Clock } from '../../base/clock.ts'
+import { spareOf } from '../../content/store/disk-space.ts'
 import type { HeldBytes } from '../../core/ports.ts'
-import { reservedOf, reserves } from '../../core/reserves.ts'
+import { reserves } from '../../core/reserves.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 
 interface Deps {
@@ -27,8 +28,8 @@ export class CommitRoom {
   /** The part of the free space that a request may use: what the reserve and other staged content leave of it. */
   usableBytes(freeBytes: number, { mayUseReserve }: { mayUseReserve: boolean }): number {
     const totalBytes = (this.#deps.store.heldBytes ?? 0) + freeBytes
-    const reserveBytes = mayUseReserve ? 0 : reservedOf(totalBytes, reserves.bucket)
-    return Math.max(0, freeBytes - reserveBytes - this.#takenBytes())
+    const spareBytes = mayUseReserve ? freeBytes : spareOf({ freeBytes, totalBytes }, reserves.bucket)
+    return Math.max(0, spareBytes - this.#takenBytes())
   }
 
   #takenBytes(): number {

@@ -112,6 +112,7 @@ export class SealedBlocks implements BlockStore {
       lend: (sizeBytes) => writer.lend?.(sizeBytes),
       put: (block, options) => writer.put(block, options),
       putReference: (block, reference, options) => writer.putReference(block, reference, options),
+      expect: (leftBytes) => writer.expect?.(leftBytes),
       notePassing: (cid) => writer.notePassing?.(cid),
       touch: (cid) => {
         const source = this.sourceOf(cid)

@@ -15,7 +15,7 @@ import {
   mtimeOf,
   type StoredHeaders,
 } from './attributes.ts'
-import { DigestedContent } from './body.ts'
+import { DigestedContent, declaredLength } from './body.ts'
 import type { Reply, S3Call } from './call.ts'
 import { algorithmNamed } from './checksums.ts'
 import { isModified, preconditionFailed, writeCheck } from './conditions.ts'
@@ -148,7 +148,10 @@ async function storeObject(
   { headers, annotations }: { headers: StoredHeaders; annotations: Annotations },
 ): Promise<{ object: ObjectInfo; attributes: Attributes }> {
   await requireLockable(bucket, annotations)
-  await using content = await call.served.ingestObject(bucket.folder, pieces, { signal: call.signal })
+  await using content = await call.served.ingestObject(bucket.folder, pieces, {
+    expectedBytes: declaredLength(call.request),
+    signal: call.signal,
+  })
 
   const callId = callIdOf(call, call.request.key)
   const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined, callId }

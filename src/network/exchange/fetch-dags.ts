@@ -155,7 +155,11 @@ class FetchWalk {
 
     // The root of a single DAG states its total size, which the progress report needs.
     const isOnlyRoot = this.#roots.length === 1 && cid === this.#roots[0]
-    if (isOnlyRoot) this.#deps.tally.begin(block)
+    if (isOnlyRoot) {
+      const { tally, writer } = this.#deps
+      tally.begin(block)
+      writer.expect?.(() => tally.leftBytes)
+    }
 
     // `lasting` copies the bytes if they are in a borrowed buffer.
     this.frontier.expand(block.lasting())

@@ -20,6 +20,11 @@ export class FetchTally {
     this.#totalBytes = claimedDagBytes(root)
   }
 
+  /** At most, if the root has told the truth. */
+  get leftBytes(): number | undefined {
+    return this.#totalBytes === undefined ? undefined : this.#totalBytes - this.#doneBytes
+  }
+
   received(sizeBytes: number, from: PeerId): void {
     this.#report.blocks++
     this.#report.bytes += sizeBytes

@@ -27,7 +27,7 @@ import { bucketsOf } from './buckets.ts'
 import { answerForwarded } from './forward-answers.ts'
 import { forwardAnswers, forwardRequests } from './forward-messages.ts'
 import { covers, mayRead, onlyOverS3, refused, requireUse } from './grants.ts'
-import { ingestIntoStore, ingestSmallInMemory } from './ingest.ts'
+import { type IngestOptions, ingestIntoStore, ingestSmallInMemory } from './ingest.ts'
 import type { Buckets, Ingested, Use } from './objects.ts'
 import { requireServedFile } from './served-file.ts'
 import { UploadHosts, type UploadHostsDeps } from './upload-hosts.ts'
@@ -242,12 +242,12 @@ export class ServedFolders {
    * Stores bytes durably with the CID that a directory scan would give the same file. If `content` throws, nothing is
    * kept.
    */
-  ingest(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+  ingest(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: IngestOptions): Promise<Ingested> {
     return ingestIntoStore(folder, content, options, () => this.#deps.collectSoon())
   }
 
   /** Like `ingest`, but small content stays in memory as `block`. Storing it with the change saves a transaction. */
-  ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+  ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: IngestOptions): Promise<Ingested> {
     return ingestSmallInMemory(content, (large) => this.ingest(folder, large, options))
   }
 

@@ -10,11 +10,16 @@ import { limits } from '../../core/limits.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Ingested } from './objects.ts'
 
+export interface IngestOptions extends Abortable {
+  /** The size that the client has announced. */
+  expectedBytes?: number | undefined
+}
+
 /** Stores the content durably. `onFailed` is called if that fails, which may leave unused blocks behind. */
 export async function ingestIntoStore(
   { store }: OpenFolder,
   content: AsyncIterable<Uint8Array>,
-  options: Abortable,
+  options: IngestOptions,
   onFailed: () => void,
 ): Promise<Ingested> {
   await using scope = new Scope()

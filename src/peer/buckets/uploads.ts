@@ -7,12 +7,11 @@ import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import type { DiskSpace } from '../../content/store/disk-space.ts'
+import { type DiskSpace, fitsBesideReserve } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import { sha256Text } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { TransactionalTable } from '../../core/ports.ts'
-import { reservedOf, reserves } from '../../core/reserves.ts'
 import { bytes, cid, count, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { NodeError } from '../home/errors.ts'
@@ -161,8 +160,7 @@ export class Uploads implements Worker {
 
   /** Throws UPLOADS_FULL unless the disk can take `sizeBytes` more bytes of parts. */
   async requireRoom(sizeBytes: number): Promise<void> {
-    const { freeBytes, totalBytes } = await this.#deps.space(sizeBytes)
-    if (freeBytes - sizeBytes < reservedOf(totalBytes, reserves.content))
+    if (!fitsBesideReserve(await this.#deps.space(sizeBytes), sizeBytes))
       throw new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
   }
 

@@ -22,7 +22,8 @@ import { open, readlink, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
-import { reservedOf, reserves } from '../../core/reserves.ts'
+import { spaceOf, spareOf } from '../../content/store/disk-space.ts'
+import { reserves } from '../../core/reserves.ts'
 import { errno } from './errno.ts'
 import { isStaged, stagedPrefix } from './extents.ts'
 import { mountLimits } from './limits.ts'
@@ -188,14 +189,12 @@ export class StagedFiles {
 
   /** The disk's size and the space left for writes. Each byte counts twice, since sharing copies it into the store. */
   space(directory = this.#currentDirectory()): { totalBytes: number; freeBytes: number } {
-    const { blocks, bavail, bsize } = statfsSync(directory)
-    const totalBytes = blocks * bsize
-    const reserveBytes = reservedOf(totalBytes, reserves.mount)
+    const space = spaceOf(statfsSync(directory))
     // The files that are staged already will need this much more in the store.
     const stagedBytes = this.#files.values().reduce((sum, { bytes }) => sum + bytes, 0)
 
-    const usableBytes = bavail * bsize - reserveBytes - stagedBytes
-    return { totalBytes, freeBytes: Math.max(0, Math.floor(usableBytes / 2)) }
+    const usableBytes = spareOf(space, reserves.mount) - stagedBytes
+    return { totalBytes: space.totalBytes, freeBytes: Math.max(0, Math.floor(usableBytes / 2)) }
   }
 
   #currentDirectory(): string {

@@ -3,7 +3,7 @@ import { measureDag } from '../../content/files/read/dag.ts'
 import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
 import { spaceFor, spareOf } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
-import { PendingWrites } from '../../core/pending-writes.ts'
+import type { PendingWrites } from '../../core/pending-writes.ts'
 import { publicHttps } from '../../network/p2p/public-https.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { removable as removableOnFullDisk } from '../home/reserve.ts'
@@ -24,7 +24,7 @@ interface SpacePorts {
 export function spacePorts({ home, store }: OnlinePorts, collections: CollectionScheduler): SpacePorts {
   return {
     diskFreeBytes: async (neededBytes) => spareOf(await spaceFor({ home, store }, neededBytes)),
-    pendingWrites: new PendingWrites(),
+    pendingWrites: store.room.pending,
     onReleased: () => collections.soon(),
   }
 }

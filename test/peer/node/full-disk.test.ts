@@ -1,14 +1,14 @@
 // A really full disk: the tests mount a small one, which needs root. Commands that need only the store still run, and
 // `gc` uses the reserved space to free what it can.
+
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import type { CID } from 'multiformats/cid'
 import { systemRandom } from '../../../src/base/random.ts'
 import { StoreError, writeError } from '../../../src/content/store/errors.ts'
@@ -18,30 +18,11 @@ import { Home } from '../../../src/peer/home/home.ts'
 import { makeReserve, removable, withReserve } from '../../../src/peer/home/reserve.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { Program } from '../../twins/program.ts'
-
-const options = { skip: process.getuid?.() !== 0 && 'mounting a small disk needs root' }
-
-async function withSmallDisk(t: TestContext, size: string, work: (disk: string) => Promise<void>): Promise<void> {
-  const directory = await mkdtemp(join(tmpdir(), 'potluck-full-'))
-  const disk = join(directory, 'disk')
-  await mkdir(disk)
-  try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', disk])
-  } catch {
-    await rm(directory, { recursive: true })
-    return t.skip('mounting is not allowed here')
-  }
-  try {
-    await work(disk)
-  } finally {
-    execFileSync('umount', ['-l', disk])
-    await rm(directory, { recursive: true })
-  }
-}
+import { needsRoot, withSmallDisk } from '../../twins/small-disk.ts'
 
 const fill = (path: string) => assert.rejects(writeFile(path, randomBytes(64 << 20)), { code: 'ENOSPC' })
 
-test('commands still run on a completely full disk, and gc frees space', options, (t) =>
+test('commands still run on a completely full disk, and gc frees space', needsRoot, (t) =>
   withSmallDisk(t, '48m', async (disk) => {
     const home = new Home(join(disk, 'home'))
     const offline = (doing: string) => openPeer({ home, online: false, doing })
@@ -80,7 +61,7 @@ test('commands still run on a completely full disk, and gc frees space', options
   }),
 )
 
-test('a partial write is reported as a full disk, not a broken one', options, (t) =>
+test('a partial write is reported as a full disk, not a broken one', needsRoot, (t) =>
   withSmallDisk(t, '1m', async (disk) => {
     const error = new Error('Input/output error')
     assert.equal(writeError(error, disk).code, 'STORE_FAILED')
@@ -105,7 +86,7 @@ test('a root can be released by using the reserved space', async () => {
   await rm(home.path, { recursive: true })
 })
 
-test("a command on a full disk prints its own error, and not the database library's", options, (t) =>
+test("a command on a full disk prints its own error, and not the database library's", needsRoot, (t) =>
   withSmallDisk(t, '48m', async (disk) => {
     await using program = await Program.open()
     const home = join(disk, 'home')
@@ -127,7 +108,7 @@ test("a command on a full disk prints its own error, and not the database librar
   }),
 )
 
-test('every line of a JSON log is JSON, also while commits fail', options, (t) =>
+test('every line of a JSON log is JSON, also while commits fail', needsRoot, (t) =>
   withSmallDisk(t, '48m', async (disk) => {
     await using program = await Program.open()
     const peer = await program.start(join(disk, 'home'), '--log', 'json')
@@ -143,7 +124,7 @@ test('every line of a JSON log is JSON, also while commits fail', options, (t) =
   }),
 )
 
-test('unpinned writes make room for a pin', options, (t) =>
+test('unpinned writes make room for a pin', needsRoot, (t) =>
   withSmallDisk(t, '96m', async (disk) => {
     await using peer = await openPeer({ home: new Home(join(disk, 'home')), online: false, doing: 'add' })
     await peer.add(Readable.from([randomBytes(60 << 20)]), { pin: false })

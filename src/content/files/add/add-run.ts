@@ -7,7 +7,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { Slots } from '../../../base/slots.ts'
 import { Block, hashAheadFor, type LentMemory, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
-import type { BlockWriter, Clone, OnProgress } from '../../../core/ports.ts'
+import type { BlockWriter, Clone, LeftBytes, OnProgress } from '../../../core/ports.ts'
 import { fileIoLimits } from '../limits.ts'
 import { Seen } from '../read/dag.ts'
 import { describeExactly } from '../system/disk.ts'
@@ -83,6 +83,13 @@ export class AddRun {
     this.signal = options.signal
     this.#onProgress = options.onProgress
     this.#totalBytes = options.totalBytes
+  }
+
+  expect(totalBytes: LeftBytes): void {
+    this.#writer.expect?.(async () => {
+      const total = await totalBytes()
+      return total === undefined ? undefined : total - this.sizeBytes
+    })
   }
 
   put(block: Block): Promise<void> {

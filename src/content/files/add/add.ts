@@ -107,6 +107,7 @@ export async function addPath(deps: { writer: BlockWriter }, path: string, optio
   const onProgress = total ? total.withTotal(options.onProgress) : options.onProgress
   const totalBytes = stats.isFile() ? stats.size : undefined
   const run = new AddRun(deps.writer, { ...options, onProgress, signal: lanes.signal, totalBytes })
+  if (!options.reference) run.expect(() => totalBytes ?? total?.bytes())
 
   const root = stats.isDirectory()
     ? await new Tree(run, lanes, options, except).add(realTarget)
@@ -153,6 +154,8 @@ function requireAddable(path: string, stats: Stats | undefined): Stats {
 }
 
 interface Continuing {
+  /** The size that the sender has announced. */
+  expectedBytes?: number | undefined
   /** Whole chunks that are stored and leased, and precede the stream. The stream must then not be empty. */
   firstLeaves?: readonly Part[]
   /** Awaited for each leaf of the stream, once the writer has it. */
@@ -166,6 +169,7 @@ export async function addStream(
   options: StreamOptions & Continuing,
 ): Promise<Added> {
   const run = new AddRun(deps.writer, options)
+  run.expect(() => options.expectedBytes)
   const layout = new FileLayout(options.profile)
 
   for (const leaf of options.firstLeaves ?? []) {

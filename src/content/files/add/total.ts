@@ -39,6 +39,12 @@ export class Total implements AsyncDisposable {
     }
   }
 
+  async bytes(): Promise<number | undefined> {
+    this.#counting ??= this.#count()
+    await this.#counting
+    return this.#totalBytes
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.controller.abort()
     this.#stop.detach()
@@ -46,7 +52,7 @@ export class Total implements AsyncDisposable {
   }
 
   async #count(): Promise<void> {
-    // The total only serves the progress bar.
+    // An add works without a total.
     this.#totalBytes = await bytesBelow(this.#root, this.#isLeftOut, this.#stop.controller).catch(() => undefined)
   }
 }

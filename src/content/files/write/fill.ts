@@ -1,7 +1,7 @@
 // Fills a file with content whose blocks arrive in any order. Each block is written as soon as it arrives.
 import type { CID } from 'multiformats/cid'
 import { type Block, codecs } from '../../../core/block.ts'
-import type { BlockReader, Using } from '../../../core/ports.ts'
+import type { BeforeWrite, BlockReader, Using } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
 import { fileIoLimits } from '../limits.ts'
@@ -14,6 +14,7 @@ const laneBytes = fileIoLimits.fileBytesInFlightMax / fileIoLimits.leavesInFligh
 export interface FillOptions extends Using {
   /** Called for each leaf once it is in the file. */
   onWritten?: (part: Leaf) => void
+  beforeWrite?: BeforeWrite | undefined
 }
 
 /**
@@ -24,7 +25,7 @@ export async function fillFrom(
   reader: BlockReader,
   root: CID,
   file: NewFile,
-  { onWritten, isKept, skipsLacking, ...options }: FillOptions = {},
+  { onWritten, beforeWrite, isKept, skipsLacking, ...options }: FillOptions = {},
 ): Promise<void> {
   await using lanes = new Lanes(fileIoLimits.leavesInFlightMax, options)
   const { signal } = lanes
@@ -41,8 +42,15 @@ export async function fillFrom(
 
   // Raw leaves come without their bytes, and are fetched only if a resumed file does not have them yet.
   const writeLeaf = async (leaf: Leaf) => {
-    if (leaf.bytes) await file.write(leaf.offset, leaf.bytes)
-    else if (!(await file.has(leaf))) await withBlock(leaf.cid, (block) => writeRawLeaf(file, leaf, block))
+    const writeFetched = async (block: Block): Promise<void> => {
+      if (beforeWrite) await beforeWrite(leaf.length)
+      await writeRawLeaf(file, leaf, block)
+    }
+
+    if (leaf.bytes) {
+      if (beforeWrite) await beforeWrite(leaf.length)
+      await file.write(leaf.offset, leaf.bytes)
+    } else if (!(await file.has(leaf))) await withBlock(leaf.cid, writeFetched)
     onWritten?.(leaf)
   }
 

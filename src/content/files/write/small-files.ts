@@ -1,7 +1,9 @@
 // Writes small files in batches. A batch is collected in memory, written under temporary names, synced and renamed into
 // place, while the next one is collected. Doing that for each file individually would dominate the total time.
+
 import type { Random } from '../../../base/random.ts'
 import { limits } from '../../../core/limits.ts'
+import type { BeforeWrite } from '../../../core/ports.ts'
 import { Lanes } from '../lanes.ts'
 import { fileIoLimits } from '../limits.ts'
 import { remove } from '../system/disk.ts'
@@ -24,12 +26,16 @@ export interface SmallFilesDeps {
   replaces: boolean
   /** Awaited before a batch is written. */
   beforeBatch?: () => Promise<void> | undefined
+  /** Decides whether a batch fits on the disk. */
+  beforeWrite?: BeforeWrite | undefined
 }
 
 /** The smallest batch that is worth sending to the worker thread (system/file-thread.ts). */
 const batchFilesMin = 16
 /** One batch is synced while the next is written. */
 const runningBatchesMax = 2
+/** What a file system may add to a file's size. */
+const fileOverheadBytes = 4096
 
 export class SmallFiles {
   readonly #deps: SmallFilesDeps
@@ -72,7 +78,8 @@ export class SmallFiles {
   }
 
   #startBatch(): void {
-    const placing = placeAll(this.#deps, this.#nextBatch)
+    const files = this.#nextBatch
+    const placing = (this.#deps.beforeWrite ? this.#placeIfItFits(files) : placeAll(this.#deps, files))
       .catch((error) => {
         this.#failure ??= { error }
       })
@@ -81,6 +88,15 @@ export class SmallFiles {
 
     this.#nextBatch = []
     this.#nextBatchBytes = 0
+  }
+
+  /** The disk is measured only once the earlier batches are on it. */
+  async #placeIfItFits(files: Gathered[]): Promise<void> {
+    await Promise.all([...this.#runningBatches])
+    if (files.length === 0) return
+
+    await this.#deps.beforeWrite!(files.reduce((sum, { bytes }) => sum + bytes.byteLength + fileOverheadBytes, 0))
+    await placeAll(this.#deps, files)
   }
 
   #throwFailure(): void {

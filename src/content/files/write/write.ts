@@ -18,7 +18,7 @@ import { Slots } from '../../../base/slots.ts'
 import { advise } from '../../../base/suggestions.ts'
 import type { Block } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
-import type { BlockReader } from '../../../core/ports.ts'
+import type { BeforeWrite, BlockReader } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
@@ -62,6 +62,8 @@ export interface WriteOptions extends Abortable, Reporting, AttributeOptions {
   removeObstacle?: ((path: string) => Promise<void>) | undefined
   /** Write only a part of the directory. */
   only?: Selection
+  /** Decides whether each new piece fits on the disk. */
+  beforeWrite?: BeforeWrite | undefined
 }
 
 export interface Selection {
@@ -102,7 +104,12 @@ export interface WriteDeps {
  */
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
   const beforeBatch = () => options.mirror?.saveIntents()
-  const smallFiles = new SmallFiles({ ...deps, replaces: options.overwrite ?? false, beforeBatch })
+  const smallFiles = new SmallFiles({
+    ...deps,
+    replaces: options.overwrite ?? false,
+    beforeBatch,
+    beforeWrite: options.beforeWrite,
+  })
   const target = resolve(targetPath)
   await using singleBlockRecorder = deps.pieces?.below(target)
 
@@ -492,7 +499,8 @@ class TreeWriter implements AsyncDisposable {
     }
 
     const deps = { reader: this.#reader, random: this.#random, pieces: this.#pieces }
-    const filling = { signal: this.#lanes.signal, skipsLacking: postponed !== undefined, onWritten }
+    const { beforeWrite } = this.#options
+    const filling = { signal: this.#lanes.signal, skipsLacking: postponed !== undefined, onWritten, beforeWrite }
     try {
       const earlier = this.#partialFiles.get(partialFileKey(cid, path))
       await writeLarge(deps, { ...file, earlier }, options, filling)

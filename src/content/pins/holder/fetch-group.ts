@@ -3,6 +3,7 @@
 // also checked for presence.
 //
 // `replica.verified` is the CID of the last manifest whose blocks were all verified here, if there is one.
+
 import type { CID } from 'multiformats/cid'
 import { logged } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
@@ -14,6 +15,7 @@ import type { Entry } from '../ports.ts'
 import type { Reservation } from '../room.ts'
 import { type Attempt, largerThanStated } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
+import { meterOf } from './fetch-space.ts'
 import { FreshSkips } from './fresh-skips.ts'
 import { GroupProgress } from './group-progress.ts'
 import { claimDisk, releaseDroppedBlocks, reserveForGroup } from './group-space.ts'
@@ -30,7 +32,10 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   const isHere = (cid: CID): boolean => store.has(cid) && !(copiesReferences && store.isReference?.(cid))
 
   // A preferred replica has content that this machine keeps anyway, so it does not count against the capacity.
-  using lease = store.lease(`hold ${replica.key}`, { isHeld: !replica.isPreferred })
+  using lease = store.lease(`hold ${replica.key}`, {
+    isHeld: !replica.isPreferred,
+    beforeWrite: meterOf(deps, replica),
+  })
   using progress = new GroupProgress(attempt, sizeBytes)
   const onProgress = (): void => progress.note(session.report().bytes)
   await using session = fetcher.session(root, lease, { hints: attempt.sources(), background: true, signal, onProgress })

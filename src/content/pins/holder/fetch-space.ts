@@ -1,7 +1,7 @@
 // Reserves space for a holder's fetch. If there is too little, it empties the trash, makes the fetch wait, or fails it.
 // `afterNoSpace` in decide.ts chooses between waiting and failing.
 
-import type { Lease } from '../../../core/ports.ts'
+import type { BeforeWrite, Lease } from '../../../core/ports.ts'
 import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { isOnlyFollowed } from '../name-tags.ts'
@@ -27,11 +27,17 @@ interface FetchSpaceParts {
 /** True for a new copy of a followed name's version. A repair is not limited, as its space was granted before. */
 export const isStrangersCopy = ({ pin, wasHeld }: Replica): boolean => !wasHeld && isOnlyFollowed(pin)
 
+const noRoomForStranger = (): PinsError =>
+  new PinsError('NO_ROOM', 'the copy of a followed name does not fit on the disk beside twice the reserve')
+
 /** Throws NO_ROOM if such a copy would take disk space that the user needs. */
 export async function requireStrangerFits({ store }: Context, absentBytes: number): Promise<void> {
-  if (!store.room || (await store.room.fitsStranger(absentBytes))) return
+  if (store.room && !(await store.room.fitsStranger(absentBytes))) throw noRoomForStranger()
+}
 
-  throw new PinsError('NO_ROOM', 'the copy of a followed name does not fit on the disk beside twice the reserve')
+/** For the lease of a fetch. The user may take the room of a stranger's copy after it was granted. */
+export function meterOf({ store }: Context, replica: Replica): BeforeWrite | undefined {
+  return isStrangersCopy(replica) ? store.room?.meterStranger(noRoomForStranger) : undefined
 }
 
 export class FetchSpace {

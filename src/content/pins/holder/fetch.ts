@@ -11,7 +11,7 @@ import { PinsError } from '../errors.ts'
 import { randomDescent } from '../sampling.ts'
 import { type Attempt, largerThanStated } from './attempt.ts'
 import { noRoom } from './decide.ts'
-import { isStrangersCopy, requireStrangerFits } from './fetch-space.ts'
+import { isStrangersCopy, meterOf, requireStrangerFits } from './fetch-space.ts'
 import { FreshSkips } from './fresh-skips.ts'
 import { newBytesOf } from './pin-space.ts'
 
@@ -22,7 +22,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
   if (isStrangersCopy(replica) && !store.has(cid)) await requireStrangerFits(deps, replica.sizeBytes)
 
   // The blocks under this lease count against the space that this machine gives to the cluster.
-  using lease = store.lease(`hold ${cid}`, { isHeld: true })
+  using lease = store.lease(`hold ${cid}`, { isHeld: true, beforeWrite: meterOf(deps, replica) })
   // A damaged replica is repaired however full this machine is, since the other copies may be damaged too.
   using reservation = replica.wasHeld
     ? room.reserve(0, lease)

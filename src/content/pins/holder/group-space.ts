@@ -34,7 +34,10 @@ export async function claimDisk(
 
   // The need is computed again after each wait, since another download may have brought some of the blocks.
   for (let bytes = absentBytes(); bytes > 0; bytes = absentBytes()) {
-    if (isStrangersCopy(attempt.replica)) await requireStrangerFits(deps, bytes + (pendingWrites?.bytes ?? 0))
+    if (isStrangersCopy(attempt.replica)) {
+      await requireStrangerFits(deps, bytes + (pendingWrites?.strangerBytes ?? 0))
+      return pendingWrites?.add(bytes, 'stranger')
+    }
 
     const diskBytes = await room.diskFreeBytes(bytes)
     if (bytes > diskBytes) {

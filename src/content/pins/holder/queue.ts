@@ -10,6 +10,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import { isSmall, smallPins } from '../small-pins.ts'
 import type { Replica } from './copy-index.ts'
 import type { FetchState } from './decide.ts'
+import { isStrangersCopy } from './fetch-space.ts'
 
 interface QueueDeps {
   stateOf: (replica: Replica) => FetchState
@@ -92,6 +93,8 @@ export class FetchQueue {
   }
 
   #isBatched(replica: Replica): boolean {
+    if (isStrangersCopy(replica)) return false
+
     const { isAlone: hasFailedInBatch, why: lastFailure } = this.#deps.stateOf(replica)
 
     // Do not batch private pins: a batch asks the same peers for all its roots, and private blocks come from other

@@ -60,7 +60,7 @@ export function assembleParts(given: PeerPorts, config: Config, backgroundPins: 
 
   const findings = (options: Abortable) => monitor.safety(state.needOnline(), options).then(findingInfos)
   const folders = assembleFolders(base, { reading, findings, onNews: () => monitor.folderChanged() })
-  const { mounts, keys, uploads } = folders
+  const { mounts, keys } = folders
 
   const monitor: Monitor = assembleMonitor(base, { mounts, keys }, () => overview)
   const lifecycle: OnlineLifecycle = assembleLifecycle(
@@ -78,7 +78,7 @@ export function assembleParts(given: PeerPorts, config: Config, backgroundPins: 
     localRepair.wake()
   }
 
-  const sharing = assembleSharing(base, { reading, publicNames, lifecycle, uploads, mounts })
+  const sharing = assembleSharing(base, { reading, publicNames, lifecycle, mounts })
 
   const overview: Overview = assembleOverview(base, { mounts, monitor, publishing: sharing.publishing }, backgroundPins)
   const wait = assembleWait(base, { mounts, findings, localRepair, backgroundPins })

@@ -1,6 +1,5 @@
 // Assembles the components of a peer that share with other people: links, tickets and published content.
 import type { Peer } from '../../../api/operations.ts'
-import type { Uploads } from '../../buckets/uploads.ts'
 import { followMovesOf } from '../../ground/folders/denied-moves.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
 import { mountTimes } from '../../mounts/limits.ts'
@@ -31,13 +30,12 @@ interface SharingDeps {
   reading: Reading
   publicNames: PublicNames
   lifecycle: OnlineLifecycle
-  uploads: Pick<Uploads, 'requireRoom'>
   mounts: Pick<Mounts, 'flush'>
 }
 
 export function assembleSharing(
   base: PeerBase,
-  { reading, publicNames, lifecycle, uploads, mounts }: SharingDeps,
+  { reading, publicNames, lifecycle, mounts }: SharingDeps,
 ): SharingParts {
   const { ports, state, operations, activities } = base
   const { home, store, readable, environment, linksOf, clock, random, log } = ports
@@ -80,7 +78,7 @@ export function assembleSharing(
     gate,
     opening,
     tickets,
-    requireRoom: (sizeBytes) => uploads.requireRoom(sizeBytes),
+    room: store.room,
     flushMounts: (folder, signal) => mounts.flush(signal, folder, mountTimes.flushMs),
     clock,
     random,

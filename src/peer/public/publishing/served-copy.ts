@@ -4,7 +4,6 @@
 import { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import { logged } from '../../../base/failures.ts'
-import { Scope } from '../../../base/scope.ts'
 import { PinsError } from '../../../content/pins/errors.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
 import { spaceFor, spareOf } from '../../../content/store/disk-space.ts'
@@ -38,8 +37,6 @@ interface CopiesDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock' | 'log'
 
 export class ServedCopies {
   readonly #deps: CopiesDeps
-  /** The room that the running fetches may still need. */
-  #comingBytes = 0
 
   constructor(deps: CopiesDeps) {
     this.#deps = deps
@@ -161,8 +158,7 @@ export class ServedCopies {
     const neededBytes = stored.isWhole ? 0 : await this.#missingBytes(cid, stored.storedBytes, signal)
     using lease = store.lease(`publish ${cid}`, { isHeld: true })
     using reservation = this.#reserveCapacity(id, neededBytes, lease)
-    await using scope = new Scope()
-    if (neededBytes > 0) scope.defer(await this.#reserveDisk(neededBytes))
+    using _claim = neededBytes > 0 ? await this.#reserveDisk(neededBytes) : undefined
 
     await using session = online.components.exchange.session(cid, lease, { background: true, signal })
     await session.fetchDag(cid, { linksOf: publicLinks, copiesReferences: true, signal })
@@ -192,16 +188,14 @@ export class ServedCopies {
     throw new PinsError('NO_ROOM', `its capacity of ${formatSize(capacity)} has no room for another ${needed}`)
   }
 
-  /** Reserves disk space, until the returned function is called. Throws NO_ROOM. */
-  async #reserveDisk(neededBytes: number): Promise<() => void> {
-    const spareBytes = spareOf(await spaceFor(this.#deps, this.#comingBytes + neededBytes))
-    if (this.#comingBytes + neededBytes > spareBytes)
+  /** Throws NO_ROOM. */
+  async #reserveDisk(neededBytes: number): Promise<Disposable> {
+    const { pending } = this.#deps.store.room
+    const spareBytes = spareOf(await spaceFor(this.#deps, pending.bytes + neededBytes))
+    if (pending.bytes + neededBytes > spareBytes)
       throw new PinsError('NO_ROOM', `its disk has no room for another ${formatSize(neededBytes)}`)
 
-    this.#comingBytes += neededBytes
-    return () => {
-      this.#comingBytes -= neededBytes
-    }
+    return pending.add(neededBytes)
   }
 
   /** True while the content is pinned and no holder has it. Repair then needs this copy. */

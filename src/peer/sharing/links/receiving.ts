@@ -16,6 +16,7 @@ import { addStream } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { isName } from '../../../content/records/names.ts'
+import type { DiskRoom } from '../../../content/store/room.ts'
 import { CoreError } from '../../../core/block.ts'
 import { requireConclusive } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
@@ -37,6 +38,7 @@ import { ResumableUpload, type Resumption, releaseSurplus } from './partial-uplo
 import type { Delivery, SentBefore } from './sent-before.ts'
 import { parseUploadPath, uploadTimeOf } from './upload-path.ts'
 import { placeUpload } from './upload-place.ts'
+import { diskFull, requireRoom } from './upload-room.ts'
 
 export const inboxLimits = {
   /** The default size limit and lifetime: enough for the photos of a party, and for people to send them. */
@@ -46,15 +48,12 @@ export const inboxLimits = {
   filesMax: 10_000,
   /** Uploads to one link at a time; a browser sends one. */
   atATimeMax: 8,
-  /** The disk's free space is checked again each time this many bytes have arrived. */
-  checkedBytes: 4 * 1024 * 1024,
 } as const
 
 export interface ReceivingDeps {
   needFolders: () => AllFolders
   gate: Pick<SharingGate, 'viewOf'>
-  /** Throws UPLOADS_FULL. */
-  requireRoom: (sizeBytes: number) => Promise<void>
+  room: Pick<DiskRoom, 'fitsStranger' | 'meterStranger'>
   collectSoon: () => void
   /** Shares what programs have just written in the folder's mounts. */
   flushMounts: (folder: OpenFolder, signal: AbortSignal) => Promise<unknown>
@@ -269,14 +268,14 @@ export class Receiving {
   }
 
   async #receive(secret: string, file: SentFile, progress: Upload, signal: AbortSignal): Promise<number> {
-    const { requireRoom, flushMounts, clock, log } = this.#deps
+    const { room, flushMounts, clock, log } = this.#deps
     const inbox = this.#requireWithinLimits(secret)
     const folder = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
     const path = [...(await this.#requireDirectory(secret, signal)), ...progress.names]
     await this.#requireShared(folder, path, progress, signal)
 
     if (!file.content) {
-      await requireRoom(progress.bytes)
+      await requireRoom(room, folder, { storeBytes: progress.bytes, fileBytes: 0 })
       await this.#addToTotals(secret, progress, 0)
       await flushMounts(folder, signal)
       await this.#addToFolder(secret, inbox, progress, undefined, signal)
@@ -284,13 +283,13 @@ export class Receiving {
     }
 
     const { store } = folder
-    using lease = store.lease('upload to a link', { isHeldNext: true })
+    using lease = store.lease('upload to a link', { isHeldNext: true, beforeWrite: room.meterStranger(diskFull) })
     await using writer = store.writer(lease)
     const change = (update: (inbox: Inbox) => PartialFile[]) => this.#changePartials(secret, update)
     const { resumption } = file
     const resumable = resumption && new ResumableUpload({ store, writer, change, log }, resumption, progress.bytes)
     const storedBytes = (await resumable?.load(inbox, signal)) ?? 0
-    await requireRoom(progress.bytes - storedBytes)
+    await requireRoom(room, folder, { storeBytes: progress.bytes - storedBytes, fileBytes: progress.bytes })
 
     const content = this.#withLimitChecks(secret, file.content, progress)
     const adding =
@@ -302,6 +301,8 @@ export class Receiving {
       await resumable?.discard()
       throw new CoreError('MISMATCH', 'the content does not match its CID; the file may have changed during the upload')
     }
+
+    await requireRoom(room, folder, { storeBytes: 0, fileBytes: sizeBytes })
 
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
     const delivery = deliveryOf(secret, file, progress.names, cid.toString())
@@ -424,7 +425,6 @@ export class Receiving {
     progress: Upload,
   ): AsyncGenerator<Uint8Array> {
     let bytes = 0
-    let checkedBytes = 0
 
     for await (const piece of content) {
       progress.hasContentArrived = true
@@ -432,10 +432,6 @@ export class Receiving {
       if (bytes > progress.bytes) {
         progress.bytes = bytes
         this.#requireWithinLimits(secret)
-      }
-      if (bytes - checkedBytes >= inboxLimits.checkedBytes) {
-        checkedBytes = bytes
-        await this.#deps.requireRoom(inboxLimits.checkedBytes)
       }
       yield piece
     }

@@ -35,7 +35,7 @@ import { followAttributes, forgetAttributes } from './attributes.ts'
 import { withMoves } from './moves.ts'
 import { Originals } from './originals.ts'
 import { changesBelow, type Versions } from './plan.ts'
-import { stageChanges, stagingOf } from './stage.ts'
+import { stageChanges, stagingOf, strangerMeter } from './stage.ts'
 import { hasVersionMarker, markVersion } from './version-marker.ts'
 import { WatchedDirectories } from './watched.ts'
 
@@ -144,7 +144,7 @@ export class Followed {
     try {
       return await this.#download({ visit, dialog, shown }, ticket, options)
     } catch (error) {
-      const isFull = codeOf(error) === 'DISK_FULL' || codeOf(error) === 'STORE_FULL'
+      const isFull = ['DISK_FULL', 'STORE_FULL', 'NO_ROOM'].includes(codeOf(error) ?? '')
       if (isClean || !isFull) throw error
     }
 
@@ -163,7 +163,7 @@ export class Followed {
       this.#deps,
       guestStore.store.readable,
       { visit, dialog, shown: { ...shown, isFolder: true } },
-      options,
+      { ...options, beforeWrite: strangerMeter(guestStore.store.room, this.#directory) },
     )
     // A running `send` hears of the first update.
     using reporter = new Reporter(this.#deps.clock, options)

@@ -11,7 +11,6 @@ import { MissingEntries } from '../../../../content/files/write/missing.ts'
 import { NameChecks } from '../../../../content/files/write/name-checks.ts'
 import { followDirectory } from '../../../../content/files/write/temporary.ts'
 import { writeTo } from '../../../../content/files/write/write.ts'
-import { PinsError } from '../../../../content/pins/errors.ts'
 import { diskSpace } from '../../../../content/store/disk-space.ts'
 import type { Table } from '../../../../core/ports.ts'
 import { prefixed } from '../../../../core/prefixed.ts'
@@ -21,7 +20,7 @@ import { harmless } from '../guest/target.ts'
 import { applyChanges, emptyTrash } from './apply.ts'
 import { Originals } from './originals.ts'
 import { type Change, changesBelow, type Versions } from './plan.ts'
-import { putStagingTree, stageWith, stagingOf } from './stage.ts'
+import { noRoomAt, putStagingTree, stageWith, stagingOf } from './stage.ts'
 import { hasVersionMarker, markVersion } from './version-marker.ts'
 import { WatchedDirectories } from './watched.ts'
 
@@ -174,7 +173,7 @@ export class FollowedDirectory {
 
     // The store may be on the same disk.
     const fits = await this.#deps.store.room.fitsStranger(neededBytes, () => diskSpace(this.#top))
-    if (!fits) throw new PinsError('NO_ROOM', `it does not fit on the disk of '${this.#top}' beside twice the reserve`)
+    if (!fits) throw noRoomAt(this.#top)
   }
 
   /** Returns the size of what it has staged. */

@@ -4,6 +4,7 @@
 //
 // A `Change` has a path (`names`), the owner's new entry there (`after`, undefined for a deletion), and the CIDs that
 // the path had in earlier updates (`before`). `Versions.top` is the followed directory on this disk.
+
 import { join, relative, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { missingBlock, useFallback } from '../../../../base/failures.ts'
@@ -17,9 +18,12 @@ import { linksBesidesPieces } from '../../../../content/files/write/leaf-groups.
 import { IncompleteError } from '../../../../content/files/write/missing.ts'
 import { followDirectory } from '../../../../content/files/write/temporary.ts'
 import { type WriteOptions, writeTo } from '../../../../content/files/write/write.ts'
+import { PinsError } from '../../../../content/pins/errors.ts'
+import { diskSpace } from '../../../../content/store/disk-space.ts'
+import type { DiskRoom } from '../../../../content/store/room.ts'
 import { codecs, sha256Text } from '../../../../core/block.ts'
 import { limits } from '../../../../core/limits.ts'
-import type { BlockStore, Lease, ReferencedFile } from '../../../../core/ports.ts'
+import type { BeforeWrite, BlockStore, Lease, ReferencedFile } from '../../../../core/ports.ts'
 import type { Reporting } from '../../../../core/progress.ts'
 import type { GuestDownload } from '../guest/download.ts'
 import type { GuestStore } from '../guest/guest-store.ts'
@@ -36,6 +40,17 @@ export const stagingOf = (top: string): string => join(top, followDirectory, 'in
 /** The same for the same change, so that an interrupted download resumes. */
 export const stagedNameOf = ({ names, after }: Change): string =>
   sha256Text(`${after?.cid} ${names.join('/')}`, 'hex').slice(0, 32)
+
+/** Throws NO_ROOM from the write that would take the room that the user needs on the disk of `directory`. */
+export function strangerMeter(room: Pick<DiskRoom, 'meterStranger'>, directory: string): BeforeWrite {
+  return room.meterStranger(
+    () => noRoomAt(directory),
+    () => diskSpace(directory),
+  )
+}
+
+export const noRoomAt = (directory: string): PinsError =>
+  new PinsError('NO_ROOM', `it does not fit on the disk of '${directory}' beside twice the reserve`)
 
 interface Staged {
   sizeBytes: number
@@ -130,6 +145,7 @@ async function writeStaged(
     attributesAt,
     limitAttributes: harmless,
     overwrite: true,
+    beforeWrite: strangerMeter(store.room, versions.top),
     signal,
     onProgress,
   }

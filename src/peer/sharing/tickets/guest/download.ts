@@ -13,7 +13,7 @@ import { resolvePath } from '../../../../content/files/read/resolve.ts'
 import type { Attributes } from '../../../../content/files/system/disk.ts'
 import { linksOf } from '../../../../content/files/unixfs/links.ts'
 import type { PeerId } from '../../../../core/peer.ts'
-import type { BlockStore, Lease } from '../../../../core/ports.ts'
+import type { BlockStore, Lease, LeaseOptions } from '../../../../core/ports.ts'
 import type { Progress } from '../../../../core/progress.ts'
 import { sessionWith } from '../../../../network/exchange/one-supplier.ts'
 import { type Content, OnlineContent } from '../../../ground/reading/content.ts'
@@ -63,14 +63,14 @@ export class GuestDownload implements AsyncDisposable {
     deps: GuestDeps,
     store: BlockStore,
     { visit, dialog, shown }: Opened,
-    { signal, onProgress }: LongOptions,
+    { signal, onProgress, beforeWrite }: LongOptions & Pick<LeaseOptions, 'beforeWrite'>,
   ) {
     this.#deps = deps
     this.#visit = visit
     this.shown = shown
     this.#cancellation = linkedController(signal)
     this.signal = this.#cancellation.controller.signal
-    this.#lease = store.lease('get')
+    this.#lease = store.lease('get', { beforeWrite })
     this.#channels = new OwnerChannels({ visit, shown, controller: this.#cancellation.controller }, dialog.channel)
 
     this.content = new OnlineContent(store, () => this.#openSession(store, onProgress))

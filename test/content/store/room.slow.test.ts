@@ -1,0 +1,110 @@
+// Writers that are too large for a small real disk, beside a pin, a trashed pin and an unpinned write. None of them may
+// cost the user any of those. The test of followed names is in test/peer/public/follow/pins.slow.test.ts.
+import assert from 'node:assert/strict'
+import { mkdirSync, statfsSync } from 'node:fs'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { after, test } from 'node:test'
+import { PendingWrites } from '../../../src/core/pending-writes.ts'
+import { bytesOf, Cluster, digest, Machine, MiB } from '../../twins/cluster.ts'
+import { needsRoot, withSmallDisk } from '../../twins/small-disk.ts'
+
+const diskBytes = 80 * MiB
+const huge = bytesOf(90 * MiB, 1)
+const piecesOf = (bytes, size) =>
+  Array.from({ length: bytes.byteLength / size }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
+
+const others = new Cluster()
+after(() => others[Symbol.asyncDispose]())
+const stranger = await others.start('stranger')
+const hugeFile = stranger.write('huge', huge)
+for (const [at, piece] of piecesOf(huge, 3 * MiB).entries()) stranger.write(`many/${at}`, piece)
+
+const full = { code: /^(STORE_FULL|DISK_FULL)$/ }
+
+async function follow({ peer, disk }, fileBytes) {
+  const directory = `files-of-${fileBytes}`
+  for (const [at, piece] of piecesOf(huge, fileBytes).entries()) stranger.write(`${directory}/${at}`, piece)
+  await stranger.peer.folders.share(stranger.at(directory), { yes: true })
+  await stranger.peer.folders.scan(directory)
+
+  const { ticket } = await stranger.peer.links.create(directory, { ticket: true })
+  await assert.rejects(peer.get(ticket, { follow: true, output: join(disk, 'followed') }), { code: 'NO_ROOM' })
+}
+
+async function upload({ peer, disk }, content) {
+  mkdirSync(join(disk, 'inbox'))
+  await peer.folders.share(join(disk, 'inbox'), { yes: true })
+  const { url } = await peer.links.create('inbox', { upload: true })
+  const status = await fetch(`${url}/video`, { method: 'PUT', body: content, duplex: 'half' }).then(
+    (response) => response.status,
+    // The refusal may close the connection while the rest is still being sent.
+    (error) => (['EPIPE', 'ECONNRESET'].includes(error.cause?.code) ? 503 : error),
+  )
+  assert.equal(status, 503)
+}
+
+const ownWriters = {
+  'add of a file': ({ peer }) => assert.rejects(peer.add(hugeFile), full),
+  'add of a directory': ({ peer }) => assert.rejects(peer.add(stranger.at('many')), full),
+  'add without a pin': ({ peer }) => assert.rejects(peer.add(hugeFile, { pin: false }), full),
+  "a bucket's object": async ({ peer }) => {
+    await peer.folders.create('bucket', { yes: true })
+    const folder = await peer.rpc.deps.needOnline().folders.attach('bucket')
+    const content = Readable.from(piecesOf(huge, MiB))
+    await assert.rejects(peer.served.ingestObject(folder, content, { expectedBytes: huge.byteLength }), full)
+  },
+}
+
+const strangersWriters = {
+  'a followed ticket with large files': (place) => follow(place, 30 * MiB),
+  'a followed ticket with small files': (place) => follow(place, MiB / 4),
+  "a guest's upload that fits only once": (place) => upload(place, huge.subarray(0, 30 * MiB)),
+  "a guest's upload of unknown size": (place) => upload(place, Readable.from(piecesOf(huge, MiB))),
+}
+
+for (const [name, write] of Object.entries({ ...ownWriters, ...strangersWriters }))
+  test(`${name} fails, and displaces nothing`, needsRoot, (t) =>
+    withSmallDisk(t, `${diskBytes}`, async (disk) => {
+      const machine = new Machine(disk, { gateway: '127.0.0.1:0' })
+      await machine.start()
+      await using _stopping = { [Symbol.asyncDispose]: () => machine.stop() }
+      const { peer } = machine
+
+      const contents = [bytesOf(2 * MiB, 2), bytesOf(2 * MiB, 3), bytesOf(20 * MiB, 4)]
+      const cids = [
+        await peer.add(contents[0]),
+        await peer.add(contents[1]),
+        await peer.add(contents[2], { pin: false }),
+      ].map(({ cid }) => cid)
+      await peer.pinRemove(cids[1])
+
+      await write({ peer, disk })
+      if (name in strangersWriters) {
+        const { bavail, bsize } = statfsSync(disk)
+        assert.ok(bavail * bsize > 0.07 * diskBytes, `only ${bavail * bsize} bytes are free`)
+      }
+
+      await peer.add(bytesOf(2 * MiB, 5))
+      for (const [at, cid] of cids.entries()) assert.equal(digest(await machine.cat(cid)), digest(contents[at]))
+    }),
+  )
+
+test('a write that fits after eviction displaces the unpinned write', needsRoot, (t) =>
+  withSmallDisk(t, `${diskBytes}`, async (disk) => {
+    const machine = new Machine(disk, {})
+    await machine.start()
+    await using _stopping = { [Symbol.asyncDispose]: () => machine.stop() }
+
+    await machine.peer.add(bytesOf(30 * MiB, 4), { pin: false })
+    const { size } = await machine.peer.add(stranger.write('half', huge.subarray(0, 50 * MiB)))
+    assert.equal(size, 50 * MiB)
+  }),
+)
+
+test("a stranger's pending claim does not count against the user", () => {
+  const pending = new PendingWrites()
+  using _own = pending.add(1)
+  using _strangers = pending.add(2, 'stranger')
+  assert.deepEqual([pending.bytes, pending.strangerBytes], [1, 2])
+})
