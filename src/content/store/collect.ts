@@ -56,6 +56,8 @@ export interface CollectOptions extends Abortable, Reporting {
   isRequested?: boolean
   /** The cache of fetched content stays. Otherwise the collection empties it. */
   keepsFetched?: boolean
+  /** What was removed from Kubo's file tree stays, although the collection was requested. */
+  keepsRemoved?: boolean | undefined
 }
 
 /** Describes the blocks that leases protected from a collection. */

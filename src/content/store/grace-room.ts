@@ -18,7 +18,7 @@ interface GraceRoomDeps {
 type Shortfall = () => Promise<number>
 
 /** What can be fetched again yields before what may be the only copy. */
-const yieldingOrder: readonly GraceKind[] = ['released', 'fetches', 'writes']
+const yieldingOrder: readonly GraceKind[] = ['released', 'fetches', 'removed', 'writes']
 
 export class GraceRoom {
   /** Measures the space for new blocks. Without it, no grace period ends early. */

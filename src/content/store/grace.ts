@@ -1,7 +1,7 @@
 // Blocks that no root keeps yet, but that somebody is counting on: acknowledged writes that await their pin, and what an
 // unfinished fetch has brought. Automatic collections spare them for a *grace period*. It ends early only if the user
 // requests a collection, or if the disk has no room for something else. A released version of a followed name has one
-// too, which only the lack of room ends early.
+// too, which only the lack of room ends early. So has what was removed from Kubo's file tree.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -31,7 +31,7 @@ export interface KeptBeside {
   end(): Promise<void>
 }
 
-export type GraceKind = 'released' | 'fetches' | 'writes'
+export type GraceKind = 'released' | 'fetches' | 'removed' | 'writes'
 
 /** A time at the start of a row's key, so that the rows sort by it. */
 const sortable = (ms: number): string => String(Math.floor(ms)).padStart(16, '0')
@@ -46,6 +46,8 @@ export class Grace {
   readonly #deps: GraceDeps
   /** By their end: the keys of the blocks of one commit, each after its length. */
   readonly #writes: TransactionalTable
+  /** By their end and root: the roots of what the user has removed. */
+  readonly #removed: TransactionalTable
   /** By purpose and root: the end of a fetch's grace period, and its root. */
   readonly #fetches: TransactionalTable
   /** By root: the same for released versions. */
@@ -59,11 +61,13 @@ export class Grace {
     this.#writes = new CatalogTable(deps.catalog, 'grace-writes')
     this.#fetches = new CatalogTable(deps.catalog, 'grace-fetches')
     this.#released = new CatalogTable(deps.catalog, 'grace-released')
+    this.#removed = new CatalogTable(deps.catalog, 'grace-removed')
     if (!this.isEmpty) this.detachFromLeases()
   }
 
   get isEmpty(): boolean {
-    return !hasRows(this.#writes) && !hasRows(this.#fetches) && !hasRows(this.#released) && !this.beside?.bytes
+    const tables = [this.#writes, this.#fetches, this.#released, this.#removed]
+    return !tables.some((table) => hasRows(table)) && !this.beside?.bytes
   }
 
   /** About how much the end of all grace periods would free. */
@@ -75,6 +79,7 @@ export class Grace {
   get hasExpired(): boolean {
     const nowMs = this.#deps.clock.nowMs()
     if (hasRows(this.#writes, { to: sortable(nowMs) })) return true
+    if (hasRows(this.#removed, { to: sortable(nowMs) })) return true
 
     for (const table of [this.#fetches, this.#released])
       for (const [, value] of table.range({})) if (decodeFetch(value).untilMs <= nowMs) return true
@@ -140,6 +145,17 @@ export class Grace {
     this.detachFromLeases()
   }
 
+  /** The rows become durable no later than the release of a root that follows. */
+  async spareRemoved(roots: readonly CID[], ownBytes: number): Promise<void> {
+    const { catalog, clock } = this.#deps
+    const untilMs = Math.ceil((clock.nowMs() + storeTimes.removedGraceMs) / hourMs) * hourMs
+    const rows = roots.map((root) => ({ put: `${sortable(untilMs)}/${rowOf(`${root}`)}`, value: root.bytes }))
+
+    catalog.counts.graceBytes += ownBytes
+    await this.#removed.write(rows, { isDeferred: true })
+    this.detachFromLeases()
+  }
+
   #periodFromNow(root: CID): Uint8Array {
     return Buffer.concat([varintBytes(Math.floor(this.#deps.clock.nowMs()) + storeTimes.fetchGraceMs), root.bytes])
   }
@@ -151,7 +167,9 @@ export class Grace {
 
   /** Ends the grace periods of one kind. False if there were none. */
   async end(kind: GraceKind): Promise<boolean> {
-    const table = { released: this.#released, fetches: this.#fetches, writes: this.#writes }[kind]
+    const table = { released: this.#released, fetches: this.#fetches, removed: this.#removed, writes: this.#writes }[
+      kind
+    ]
     const beside = kind === 'fetches' ? this.beside : undefined
     const hadAny = hasRows(table) || Boolean(beside?.bytes)
 
@@ -190,6 +208,12 @@ export class Grace {
         if (untilMs <= nowMs) await deleteUnlessRenewed(table, row, value)
         else await fetched.mark({ cid: root, recursive: true, isNamed: true }, false)
       }
+    }
+
+    await deleteRows(this.#removed, rowBatches(this.#removed, { to: sortable(nowMs) }))
+    for (const batch of rowBatches(this.#removed)) {
+      const roots = batch.map(([, value]) => CID.decode(Uint8Array.from(value)))
+      for (const cid of roots) await fetched.mark({ cid, recursive: true, isNamed: true }, false)
     }
 
     return (key) => written.has(key) || fetched.isMarked(key)

@@ -116,6 +116,8 @@ export const storeTimes = {
   writeGraceMs: dayMs,
   /** How long the blocks of an unfinished fetch are kept: as long as the partial file of a `get`. */
   fetchGraceMs: 7 * dayMs,
+  /** How long an item that has left Kubo's file tree is kept: as long as a pin in the trash. */
+  removedGraceMs: 7 * dayMs,
   /**
    * Deferred changes are committed once no further change has been deferred for this long. The delay is short enough
    * that the disk is still spinning.

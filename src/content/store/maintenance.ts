@@ -93,6 +93,7 @@ export class StoreMaintenance {
       if (isRequested) {
         cache.recent.shrinkTo(0)
         await this.#store.grace.endUnfinished()
+        if (!options.keepsRemoved) await this.#store.grace.end('removed')
       }
 
       // Three parts wrap the collection, listed from the innermost to the outermost:

@@ -366,6 +366,19 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.grace.beginFetch(purpose, root)
   }
 
+  /** Keeps what is stored of these DAGs for a week, unless the disk needs the room. Call it while a root has them. */
+  async spareRemoved(roots: readonly CID[], sizeBytes: number): Promise<void> {
+    const stored = roots.filter((root) => this.has(root))
+    if (stored.length === 0) return
+
+    // The size is what the DAGs claim. The next collection measures it.
+    const otherBytes = Math.max(0, this.usage().bytes - this.#catalog.counts.graceBytes)
+    await this.grace.spareRemoved(stored, Math.min(sizeBytes, otherBytes))
+
+    // A running collection has read the grace periods already. It keeps these DAGs once it has been told of them.
+    for (const root of stored) this.whole.keep(root)[Symbol.dispose]()
+  }
+
   /** Keeps a DAG for a week after its root is released, unless the disk needs the room. See `Grace`. */
   spareReleased(root: CID, ownBytes: number): Promise<void> {
     // A running collection has read the grace periods already, and may still find the root gone.

@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
 import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
 import type { DeployTerms } from '../access-keys/record.ts'
@@ -20,8 +21,9 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import type { IpnsKeys } from '../public/ipns/keys.ts'
 import type { Publishing } from '../public/publishing/publishing.ts'
 
-export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'gc' | 'connect' | 'pinList'> {
+export interface RpcPeer extends Pick<Peer, 'names' | 'ipns' | 'connect' | 'pinList'> {
   pinAdd(ref: string, options: PinOptions & ResolvedListener): Promise<PinInfo>
+  gc(options: Abortable & { keepsRemoved: boolean }): Promise<unknown>
   readonly follow: PeerState['follow']
   readonly settings: Config
   readonly reading: Reading

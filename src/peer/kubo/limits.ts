@@ -19,6 +19,11 @@ export const fileTreeLimits = {
   changesPerCommit: 64,
   /** How often a commit begins again because another member has written first. */
   attemptsMax: 64,
+  /** The displaced items of one commit that are kept one by one. For more, the old root is kept. They fit a message. */
+  sparedItemsMax: 256,
+  /** Attempts to commit a merge in the background, over about twenty minutes. Any write commits it too. */
+  mergeAttemptsMax: 12,
+  mergeRetry: { firstMs: 500, mostMs: 600_000 },
 } as const
 
 export const requestLimits = {

@@ -5,6 +5,7 @@
 // makes it `removed`. It is deleted once its content has been released.
 //
 // The pins of `pin add --background` (background-pins.ts) wait in the same queue, where the API does not show them.
+import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PinInfo, PinOptions } from '../../api/pins.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -336,6 +337,14 @@ export class PinRequests {
     return replacement.stage !== 'kept' || replacement.deployKey === undefined
   }
 
+  /** The content of a request's last replacement, if that is kept. */
+  #keptSuccessor({ successor }: StoredRequest): CID | undefined {
+    const replacement = successor === undefined ? undefined : this.#entries.get(successor)?.request
+    if (!replacement || isBackground(replacement)) return undefined
+
+    return replacement.stage === 'kept' ? CID.parse(replacement.pin.cid) : this.#keptSuccessor(replacement)
+  }
+
   #start(request: StoredRequest): void {
     this.#dueOnConnectMs.delete(request.id)
     const stop = new AbortController()
@@ -355,7 +364,11 @@ export class PinRequests {
   async #attempt(request: StoredRequest, signal: AbortSignal): Promise<void> {
     const failure = await this.#deps.operations
       .run({ signal }, (signal) =>
-        carryOut(this.#deps, request, { staysPublished: this.#isReplacedInVain(request), signal }),
+        carryOut(this.#deps, request, {
+          staysPublished: this.#isReplacedInVain(request),
+          successor: this.#keptSuccessor(request),
+          signal,
+        }),
       )
       .then(() => undefined, failureOf)
 

@@ -7,6 +7,8 @@ import type { Lease } from '../../core/ports.ts'
 import { removeLocalRoot } from '../ground/pins/local-pins.ts'
 import { clusterPins, holdersPossible } from '../ground/pins/pinning-deps.ts'
 import { pinContent } from '../ground/pins/pins.ts'
+import { namedPartInTheWay } from '../ground/pins/replace/named-parts.ts'
+import { nameInTheWay, statusIfPinned } from '../ground/pins/replace/successor.ts'
 import { vouchForRef } from '../ground/pins/withheld-blocks.ts'
 import { contentOf } from '../ground/reading/content.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
@@ -101,23 +103,39 @@ async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promis
   return (status?.held ?? 0) > 0
 }
 
-/** Undoes `keepRequested`. Throws STILL_NAMED while an IPNS name needs the request's publication. */
+/** Undoes `keepRequested`. Throws STILL_NAMED while a name needs the publication, or the content of a replaced request. */
 export async function releaseRequested(
   deps: RpcDeps,
   request: ServiceRequest,
-  { staysPublished, signal }: { staysPublished: boolean; signal: AbortSignal },
+  { staysPublished, successor, signal }: { staysPublished: boolean; successor: CID | undefined; signal: AbortSignal },
 ): Promise<void> {
   const { id, pin } = request
   const root = CID.parse(pin.cid)
+  const isReplaced = request.successor !== undefined
+  if (isReplaced) await requireUnneeded(deps, request, { successor, signal })
+
   const cluster = clusterPins(deps.pinning())
   await cluster?.unpin(root, { tag: id, isAutomatic: true, signal })
 
   const publication = staysPublished ? 'kept' : await deploymentOf(deps, request, signal)?.release(root)
   if (publication === 'ended') await cluster?.unpin(root, { tag: publicationTag, isAutomatic: true, signal })
 
-  const isReplaced = request.successor !== undefined
   if (hasLocalPin(deps, request)) await removeLocalRoot(deps.pinning(), root, { request: id, isReplaced })
   await releaseEarlierRoot(deps, request)
+}
+
+/** Throws STILL_NAMED. */
+async function requireUnneeded(
+  deps: RpcDeps,
+  { pin, deployKey }: ServiceRequest,
+  { successor, signal }: { successor: CID | undefined; signal: AbortSignal },
+): Promise<void> {
+  const old = CID.parse(pin.cid)
+  if (successor?.toV1().equals(old.toV1()) || !(await statusIfPinned(deps, old, { signal }))) return
+
+  const replacing = { old, successor, endsPublication: deployKey !== undefined, signal }
+  const obstacle = (await nameInTheWay(deps, old, { signal })) ?? (await namedPartInTheWay(deps, replacing))
+  if (obstacle !== undefined) throw new NodeError('STILL_NAMED', `${old} is kept: ${obstacle}`)
 }
 
 /** A member's cluster takes such a pin over, together with its tag. */

@@ -2,12 +2,14 @@
 import { Deploys, type DeploysDeps } from './deploy/deploys.ts'
 import { type RpcDeps, requestsTable } from './deps.ts'
 import type { FileTree } from './files/file-tree.ts'
+import { mergeJoinedTrees } from './files/joined.ts'
 import type { PinRequests } from './pin-requests.ts'
 
 export class Rpc implements AsyncDisposable {
   readonly deps: RpcDeps
   #requests: Promise<PinRequests> | undefined
   #fileTree: Promise<FileTree> | undefined
+  #stopMerging: (() => void) | undefined
   readonly #resumed = Promise.withResolvers<void>()
 
   constructor(deps: DeploysDeps) {
@@ -35,13 +37,15 @@ export class Rpc implements AsyncDisposable {
     return any && (await this.requests())
   }
 
-  /** Continues the pin requests of an earlier run, if there are any. */
+  /** Continues the pin requests of an earlier run, if there are any, and watches for file trees to merge. */
   async resume(): Promise<void> {
     this.#resumed.resolve()
+    this.#stopMerging = this.deps.peer.follow((online) => mergeJoinedTrees(this, online))
     await this.storedRequests()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopMerging?.()
     await (await this.#requests)?.stop()
   }
 }

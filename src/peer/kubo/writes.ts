@@ -20,12 +20,13 @@ import { keepWayTo, resolveWithParents } from '../ground/pins/pinned-path.ts'
 import { shareUnsentLinks } from '../ground/pins/pinning-deps.ts'
 import { pinContent, pinIfStored } from '../ground/pins/pins.ts'
 import { pinsetOf } from '../ground/pins/pinset.ts'
+import { namedPartInTheWay } from '../ground/pins/replace/named-parts.ts'
+import { nameInTheWay } from '../ground/pins/replace/successor.ts'
 import { vouchForRef } from '../ground/pins/withheld-blocks.ts'
 import { contentOf } from '../ground/reading/content.ts'
 import { refusePrivateBlock } from '../ground/reading/read-rules.ts'
 import { refuseOnStorage } from '../ground/role-guard.ts'
 import { NodeError } from '../home/errors.ts'
-import { nameAt } from '../node/named-content.ts'
 import { requireAnnounceable } from '../node/served/announcing.ts'
 import type { DeployCall } from './deps.ts'
 import { rpcLimits } from './limits.ts'
@@ -306,8 +307,11 @@ export async function unpinReplaced(context: RpcContext, old: CID, successor: CI
   if (deployment && old.toV1().equals(successor.toV1())) return
   if (publishes(context)) await requireSuccessorPublished(context, old, successor)
 
-  const name = await deps.operations.run({ signal }, (signal) => nameAt(deps.needOnline().components, old, { signal }))
-  if (name === undefined) return void (await unpin(context, old, { isReplaced: true }))
+  const obstacle = await deps.operations.run({ signal }, async (signal) => {
+    const replacing = { old, successor, endsPublication: deployment !== undefined, signal }
+    return (await nameInTheWay(deps, old, { signal })) ?? (await namedPartInTheWay(deps, replacing))
+  })
+  if (obstacle === undefined) return void (await unpin(context, old, { isReplaced: true }))
 
   const options = { replaces: old.toString(), isByKey: caller.keyId !== undefined, deployment, signal }
   await deps.replacements.around(options, async () => ({ cid: successor.toString() }))

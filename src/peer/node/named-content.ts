@@ -1,6 +1,6 @@
 // Finds the names that point at content or into it: the cluster's names, the members' own IPNS names, and those of IPNS
 // keys. Everything that ends a pin unasked, or asks before it does, goes by this.
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { NameLookup } from '../../content/pins/ports.ts'
 import { targetOf, targetsOf } from '../../content/records/name-targets.ts'
@@ -12,6 +12,7 @@ import {
   isUnanswered,
   joinReads,
   mapRead,
+  requireConclusive,
 } from '../../core/inconclusive.ts'
 import { formatIpnsName } from '../../core/ipns-name.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -27,7 +28,14 @@ interface Pointer {
 }
 
 /** For more CIDs than this, one listing of all names is cheaper than a lookup for each. */
-const lookupsMax = 4
+export const lookupsMax = 4
+/** One page of a listing has this many names, and one more. */
+const fewNamesMax = 31
+
+export interface NamedContent {
+  name: string
+  cid: CID
+}
 
 export const isIpnsName = (name: string): boolean => name.startsWith('/ipns/')
 
@@ -67,6 +75,26 @@ export async function nameAt(
   const name = namesOf(cid).find((name) => name !== except?.normalize('NFC'))
   if (name === undefined && found instanceof Inconclusive) throw found.error
   return name
+}
+
+/** The content of all names, or undefined if that takes more than a short listing. Throws QUORUM_UNAVAILABLE. */
+export async function namedContentIfFew(
+  sources: NameSources,
+  { signal }: Abortable,
+): Promise<NamedContent[] | undefined> {
+  const hasRecords = sources.isAlone || sources.members.standing === 'member'
+  const firstPage = { r: 'one', partial: false, limit: fewNamesMax + 1, signal } as const
+
+  const [names, ipns] = await Promise.all([
+    hasRecords ? Array.fromAsync(sources.names.list('', firstPage)) : [],
+    ipnsPointers(sources, { signal, hasRecords }),
+  ])
+  if (names.length > fewNamesMax) return undefined
+
+  return [
+    ...names.flatMap((info) => targetsOf(info).map((cid) => ({ name: info.name, cid }))),
+    ...requireConclusive(ipns).flatMap(({ name, target }) => (target ? [{ name, cid: CID.parse(target) }] : [])),
+  ]
 }
 
 async function ipnsPointers(

@@ -31,6 +31,27 @@ function limit(store, totalBytes) {
   store.room.space = async () => ({ totalBytes, freeBytes: totalBytes - store.usage().bytes, reserveBytes: 0 })
 }
 
+test('a removed item stays for a week, and yields its room before an unpinned write does', async () => {
+  await using store = await opened()
+  const blocks = [large(1), large(2), large(3)]
+  const spare = async (block) => {
+    await putAll(store, [block])
+    await store.spareRemoved([block.cid], 600_000)
+  }
+
+  await spare(blocks[0])
+  await store.clock.advance(7 * dayMs - 1)
+  assert.deepEqual(await survivors(store, blocks), [true, false, false])
+  await store.clock.advance(hourMs + 2)
+  await spare(blocks[1])
+  await putUnpinned(store, [blocks[2]])
+  assert.deepEqual(await survivors(store, blocks), [false, true, true])
+
+  limit(store, 1_300_000)
+  await store.room.make(500_000)
+  assert.deepEqual(await survivors(store, blocks), [false, false, true])
+})
+
 test('an unpinned write stays for a day, also if its block was stored already, and across a restart', async () => {
   const first = await opened()
   const blocks = [raw('new'), large(1), raw('garbage')]

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request } from 'node:http'
 import { after, test } from 'node:test'
+import { CID } from 'multiformats/cid'
 import { bytesOf, Cluster, eventually } from '../../twins/cluster.ts'
 import { multipart, multipartType, serve, token, treeOf } from './client.ts'
 
@@ -57,6 +58,75 @@ for (const [kind, { peer }] of Object.entries(machines)) {
     await peer.gc()
     assert.equal(await (await api.post(`cat?arg=${pinned}/kept&offline=true`)).text(), 'pinned by the user')
     await assert.rejects(api.rpc(`block/stat?arg=${passing}&offline=true`), /not found/)
+  })
+
+  test(`${kind}: what a call removes or overwrites outlasts every collection but an admin's`, async () => {
+    const { store, needOnline } = peer.rpc.deps
+    const { servedContent } = needOnline().components
+    const key = await api.withKey('collector')
+    const pinCount = (await pinsOf(peer)).length
+    const ways = {
+      rm: () => files('rm?arg=/w/rm'),
+      'dir/rm': () => files('rm?arg=/w/dir&recursive=true'),
+      truncate: () => write('/w/truncate', 'new', 'truncate=true'),
+      overwrite: () => write('/w/overwrite', 'new'),
+      cp: () => files('cp?arg=/w/truncate&arg=/w/cp&force=true'),
+      mv: () => files('mv?arg=/w/cp&arg=/w/mv'),
+    }
+
+    const items = {}
+    for (const [name, displace] of Object.entries(ways)) {
+      await write(`/w/${name}`, `before ${name}`, 'parents=true')
+      items[name] = CID.parse((await stat(`/w/${name}`)).Hash)
+      await displace()
+    }
+    const parent = CID.parse((await stat('/w')).Hash)
+    await write('/w/last', 'changes only the directory')
+    await eventually('the old roots are released', () => store.pins.count <= pinCount)
+
+    const those = (matches) => Object.keys(items).filter((name) => matches(items[name]))
+    if (kind === 'open') assert.deepEqual(those(servedContent.mayGive), ['truncate', 'overwrite', 'cp', 'mv'])
+
+    await store.gc({})
+    await key.rpc('repo/gc')
+    assert.deepEqual([those((cid) => store.has(cid)), store.has(parent)], [Object.keys(ways), false])
+
+    await files(`cp?arg=/ipfs/${items.rm}&arg=/w/back`)
+    await peer.gc()
+    assert.deepEqual(
+      those((cid) => store.has(cid)),
+      ['rm'],
+    )
+    if (kind === 'open') assert.ok(servedContent.mayGive(items.rm))
+  })
+
+  test(`${kind}: a directory to which a name points outlasts its path, until the name moves`, async () => {
+    const { store, needOnline } = peer.rpc.deps
+    const { servedContent } = needOnline().components
+    const pinCount = (await pinsOf(peer)).length
+    await write('/site/v1/page', 'by a name', 'parents=true')
+    await write('/site/v2/page', 'by an IPNS name', 'parents=true')
+    await write('/secret', 'removed later')
+    const [named, published, secret] = (
+      await Promise.all(['/site/v1', '/site/v2', '/secret'].map((path) => stat(path)))
+    ).map(({ Hash }) => Hash)
+    await peer.names.set('site', named)
+    await peer.names.publish(published)
+
+    await files('rm?arg=/site&recursive=true')
+    await files('rm?arg=/secret')
+    await eventually('only the two parts stay', () => store.pins.count <= pinCount + 2)
+    await peer.gc()
+    const pageOf = async (cid) => await (await api.post(`cat?arg=${cid}/page&offline=true`)).text()
+    assert.deepEqual([await pageOf(named), await pageOf(published)], ['by a name', 'by an IPNS name'])
+    assert.ok(!store.has(CID.parse(secret)))
+    if (kind === 'open') assert.ok([named, published].every((cid) => servedContent.mayGive(CID.parse(cid))))
+
+    await peer.names.remove('site')
+    await peer.names.publish('bafkqaaa')
+    await eventually('the parts are released', async () => (await pinsOf(peer)).length === pinCount)
+    if (kind === 'member')
+      for (const cid of await pinsOf(peer, { removed: true })) await peer.pinRemove(cid, { now: true })
   })
 
   test(`${kind}: calls at the same time all take effect, and one that fails does so alone`, async () => {
@@ -287,4 +357,27 @@ test('pin/rm of content that a name keeps suggests only what a client of Kubo ca
 
   await peer.names.publish(cid)
   assert.match(await refusal(cid), /'ipfs name publish' first$/)
+})
+
+test('two trees that meet at a join are merged, with both sides of each clash', async () => {
+  const joiner = await cluster.start('joiner')
+  await using other = await serve(joiner)
+  const theirs = treeOf(other)
+  const ourFiles = { ours: '1', same: '2', 'd/both.txt': '3', 'd/both (conflict).txt': '4', x: '5', 'y/in': '6' }
+  const theirFiles = { theirs: '7', same: '2', 'd/both.txt': '8', 'x/in': '9', y: '10' }
+  for (const [path, text] of Object.entries(ourFiles)) await write(`/j/${path}`, text, 'parents=true')
+  for (const [path, text] of Object.entries(theirFiles)) await theirs.write(`/j/${path}`, text, 'parents=true')
+  const { value: before } = await peer.names.get('/kubo-files')
+
+  await joiner.peer.join((await peer.invite()).line)
+  await eventually('the merge is committed without a call', async () => {
+    const { value, conflicts } = await peer.names.get('/kubo-files')
+    return value !== before && conflicts.length === 0
+  })
+
+  assert.deepEqual(await theirs.names('/j'), ['d', 'ours', 'same', 'theirs', 'x', 'x (conflict)', 'y', 'y (conflict)'])
+  const textsOf = (...paths) => Promise.all(paths.map((path) => theirs.read(`/j/${path}`)))
+  assert.deepEqual(await textsOf('x (conflict)', 'x/in', 'y (conflict)', 'y/in'), ['5', '9', '10', '6'])
+  assert.deepEqual((await textsOf('d/both.txt', 'd/both (conflict 2).txt')).sort(), ['3', '8'])
+  assert.deepEqual([await read('/j/d/both (conflict).txt'), await read('/j/theirs')], ['4', '7'])
 })

@@ -62,6 +62,18 @@ test('a replaced request hands over, and its content goes to the trash', async (
   assert.ok((await Array.fromAsync(a.peer.pinList({ removed: true }))).some(({ cid }) => cid === old))
 })
 
+test('a replaced request keeps its content while a name points into it', async () => {
+  const [page, old] = (await api.rpc('add?pin=false', [['site/page', 'named']])).map(({ Hash }) => Hash)
+  const id = await ask({ cid: old })
+  await api.reaches(id, 'pinned')
+  await a.peer.names.set('page', page)
+
+  await api.pins('POST', `/${id}`, { cid: await api.add('without it', 'pin=false') })
+  const row = () => Buffer.from(a.peer.rpc.deps.store.table('pin-requests').get(id))
+  await eventually('its release has been refused', () => row().includes("'page' points to a part"))
+  assert.ok(await isPinned(a, old))
+})
+
 test('a key lists and changes only its own requests, within the limits', async () => {
   const [key, stranger] = [await api.withKey('key'), await api.withKey('stranger')]
   const cid = await api.add('nobody has this', 'only-hash=true')

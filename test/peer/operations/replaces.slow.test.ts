@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
+import { copy, remove } from '../../../src/peer/kubo/files/changes.ts'
 import { contentOf, simulatedCluster, textOf } from '../silence/cluster.ts'
 
 async function open(size) {
@@ -149,4 +150,51 @@ test('an old root that is far from the new one goes to the trash', async () => {
 
   const last = await machines.append(head, { replaces: old.cid })
   await machines.expect({ pinned: [last], trash: [old] })
+})
+
+test('a pin stays while a name points to a part that its successor lacks, among few names and many', async () => {
+  using machines = await open(5)
+  const { call, run, 0: admin } = machines
+  const put = (value, options = {}, { peer } = admin) => call(peer.dag.putValue(value, options))
+  const link = async (value) => CID.parse((await put(value, { pin: false })).cid)
+
+  for (const [round, otherNames] of [0, 32].entries()) {
+    for (let at = 0; at < otherNames; at++) await call(admin.peer.names.set(`other/${at}`, 'text'))
+    const part = await link({ round })
+    const first = await put({ below: await link({ part }) })
+    await call(admin.peer.names.set('part', `${part}`))
+
+    const moved = await put({ part }, { replaces: first.cid })
+    assert.equal(moved.note, undefined)
+
+    // This member has to fetch the old pin's nodes.
+    await run(10_000)
+    const stranger = machines.find(({ store }) => !store.has(CID.parse(moved.cid)))
+    const last = await put({ without: round }, { replaces: moved.cid }, stranger)
+    assert.match(last.note, /the name 'part' points to a part of it/)
+
+    await call(admin.peer.names.remove('part'))
+    await run(60_000)
+    await assert.rejects(call(admin.peer.status(moved.cid)), { code: 'NOT_PINNED' })
+  }
+})
+
+test('the holders of the file tree keep what a member removes that never had it', async () => {
+  using machines = await open(5)
+  const { call, run, 0: admin } = machines
+  const trees = new Map(await Promise.all(machines.map(async (one) => [one, await one.peer.rpc.fileTree()])))
+  const options = { isByKey: false, signal: new AbortController().signal }
+  const cid = CID.parse((await call(admin.peer.add(contentOf('thesis'), { pin: false }))).cid)
+  const entry = { cid, tsize: 6, isDirectory: false }
+  await call(trees.get(admin).apply(copy(entry, ['papers', 'thesis'], { parents: true }), options))
+  await run(10_000)
+
+  const holders = machines.filter(({ store }) => store.has(cid))
+  const writer = machines.find((one) => !holders.includes(one))
+  await call(trees.get(writer).apply(remove(['papers', 'thesis'], {}), options))
+  await run(60_000)
+
+  for (const { store } of machines) await call(store.gc({}))
+  assert.ok(holders.length >= 3 && holders.every(({ store }) => store.has(cid) && store.pins.count <= 1))
+  assert.deepEqual(await call(Array.fromAsync(admin.peer.pinList({ removed: true }))), [])
 })

@@ -2,7 +2,7 @@
 // nothing. src/peer/kubo/files has the tree itself.
 import { sha256Code } from '../../../core/block.ts'
 import { type CidFormat, copy, makeDirectory, move, rewrite } from '../../../peer/kubo/files/changes.ts'
-import type { Change } from '../../../peer/kubo/files/file-tree.ts'
+import type { Change } from '../../../peer/kubo/files/lookup.ts'
 import { entriesInTree, fileInTree, statInTree } from '../../../peer/kubo/files/reads.ts'
 import { changeTree, copyIntoTree, removeFromTree, writeIntoTree } from '../../../peer/kubo/files/writes.ts'
 import { rpcLimits } from '../../../peer/kubo/limits.ts'

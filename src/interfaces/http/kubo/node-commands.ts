@@ -66,7 +66,7 @@ export const nodeCommands: Record<string, Command> = {
     async *many({ deps, caller, signal }) {
       // A collection that the user asks for also deletes what applications have stored without a pin.
       if (caller.isRemote) await deps.operations.run({ signal }, (signal) => deps.store.gc({ signal }))
-      else await deps.peer.gc({ signal })
+      else await deps.peer.gc({ keepsRemoved: caller.keyId !== undefined, signal })
       // The answer is an empty stream.
       yield* []
     },

@@ -7,8 +7,17 @@ import type { KeptAttributes } from '../../../content/files/unixfs/attributes.ts
 import { type Profile, unixfsV0 } from '../../../content/files/unixfs/profiles.ts'
 import { requirePath } from '../../../content/files/write/names.ts'
 import { inlineBytes } from '../../../core/block.ts'
-import type { Change, Tree } from './file-tree.ts'
-import { doesNotExist, type Lookup, lookUp, needEntry, type TreePath, textOfPath, typeOf } from './lookup.ts'
+import {
+  type Change,
+  doesNotExist,
+  type Lookup,
+  lookUp,
+  needEntry,
+  type Tree,
+  type TreePath,
+  textOfPath,
+  typeOf,
+} from './lookup.ts'
 
 /** The kind of CID that a caller asks for. Without one, a new entry gets that of its directory. */
 export type CidFormat = Pick<Profile, 'cidVersion' | 'hashCode'>

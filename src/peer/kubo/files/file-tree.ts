@@ -1,29 +1,16 @@
 // Commits changes to the file tree: applies them to the current root, pins the result, and moves the tree's name by
 // compare-and-set. The calls that wait meanwhile share the next commit, and each fails or succeeds by itself.
-import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { fileTreeName } from '../../../content/records/name-keys.ts'
-import type { Block } from '../../../core/block.ts'
-import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import { may } from '../../../core/rights.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
-import { type Content, contentOf } from '../../ground/reading/content.ts'
-import { refusePrivateBlock } from '../../ground/reading/read-rules.ts'
+import { contentOf } from '../../ground/reading/content.ts'
 import type { RpcDeps } from '../deps.ts'
 import { fileTreeLimits } from '../limits.ts'
-import { currentRoot, importedPrefix, type TreeRoot } from './root.ts'
-
-/** One state of the tree. What a change writes cannot be read before the next change. */
-export interface Tree {
-  root: CID
-  isWritten: boolean
-  reader: BlockReader
-  writer: { put(block: Block): Promise<void> }
-}
-
-/** Returns the new root. It runs again if another member has written first, so its only effect may be new blocks. */
-export type Change = (tree: Tree) => Promise<CID>
+import { spareDisplaced } from './displaced.ts'
+import type { Change, Tree } from './lookup.ts'
+import { currentRoot, importedPrefix, treeOf } from './root.ts'
 
 export interface ChangeOptions {
   isByKey: boolean
@@ -127,7 +114,7 @@ export class FileTree {
       }
     }
 
-    const isNamedAlready = before.hasValue && tree.root.equals(before.cid)
+    const isNamedAlready = before.isNamed && tree.root.equals(before.cid)
     if (isNamedAlready || failures.size === calls.length) return failures
 
     // A pin outside a cluster is complete on this machine, and so is whatever a change has linked to.
@@ -136,32 +123,24 @@ export class FileTree {
     const linksOf = this.#deps.peer.reading.linksFor({ isByKey: true })
     if (!isComplete) await content.fetchDag(tree.root, { linksOf, shortcuts, signal })
 
+    const isSpared = await spareDisplaced(this.#deps, { before: before.cid, after: tree.root, signal })
+    // The directories of a merge are only here, so the holders could not keep what is below them.
+    const skipsTrash = isSpared && (!before.isMerged || tree.root.equals(before.cid))
+
     const isByKey = calls.some((call) => call.isByKey)
-    await this.#name(tree, { ifVersion: before.version, isByKey, isOwn: isComplete === true, signal })
+    await this.#name(tree, { ifVersion: before.version, isByKey, isOwn: isComplete === true, skipsTrash, signal })
     return failures
   }
 
   async #name(
     { root, isWritten }: Tree,
-    options: Abortable & { ifVersion: string; isByKey: boolean; isOwn: boolean },
+    options: Abortable & { ifVersion: string; isByKey: boolean; isOwn: boolean; skipsTrash: boolean },
   ): Promise<void> {
     const { ledger, members } = this.#deps.needOnline().components
     const value = isWritten ? root.toString() : importedPrefix + root.toString()
 
     // Without an admin's rights, the holders keep a superseded root for the retention period, as after any removal.
     const isByKey = options.isByKey || !may(ledger, members.self, 'skipTrash')
-    await this.#deps.namedPins.set(fileTreeName, { root, value }, { ...options, isByKey, skipsTrash: true })
-  }
-}
-
-function treeOf(
-  { cid, isWritten }: TreeRoot,
-  { content, writer, signal }: { content: Content; writer: BlockWriter; signal: AbortSignal },
-): Tree {
-  return {
-    root: cid,
-    isWritten,
-    reader: { get: async (cid) => await content.get(refusePrivateBlock(cid), { signal }) },
-    writer: { put: (block) => writer.put(block, { signal }) },
+    await this.#deps.namedPins.set(fileTreeName, { root, value }, { ...options, isByKey })
   }
 }

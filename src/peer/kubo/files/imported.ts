@@ -2,7 +2,7 @@
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Rpc } from '../rpc.ts'
-import type { Change } from './file-tree.ts'
+import type { Change } from './lookup.ts'
 
 /** `root` must be pinned. Returns a note if the file tree does not have it afterwards. */
 export async function adoptImportedTree(rpc: Rpc, root: string, signal: AbortSignal): Promise<string[]> {

@@ -11,6 +11,17 @@ import type { BlockReader } from '../../../core/ports.ts'
 /** The names from the root to an entry; empty for the root. */
 export type TreePath = readonly string[]
 
+/** One state of the tree. What a change writes cannot be read before the next change. */
+export interface Tree {
+  root: CID
+  isWritten: boolean
+  reader: BlockReader
+  writer: { put(block: Block): Promise<void> }
+}
+
+/** Returns the new root. It runs again if another member has written first, so its only effect may be new blocks. */
+export type Change = (tree: Tree) => Promise<CID>
+
 export interface Lookup {
   /** Undefined if the path does not exist. */
   entry: Block | undefined

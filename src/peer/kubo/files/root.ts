@@ -9,21 +9,28 @@ import { fileTreeName } from '../../../content/records/name-keys.ts'
 import { codecs } from '../../../core/block.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { requireConclusive } from '../../../core/inconclusive.ts'
+import type { BlockWriter } from '../../../core/ports.ts'
 import { resolversOf } from '../../ground/names/names.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
+import { type Content, contentOf } from '../../ground/reading/content.ts'
 import { refusePrivateBlock } from '../../ground/reading/read-rules.ts'
 import { refuseOnStorage } from '../../ground/role-guard.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireRecords } from '../../node/membership.ts'
 import type { RpcDeps } from '../deps.ts'
 import { filesLabel } from '../import/plan.ts'
+import type { Tree } from './lookup.ts'
+import { mergeTrees } from './merge.ts'
 
 /** Garbage collection keeps the tree until this is disposed of, even if a write supersedes it. */
 export interface TreeRoot extends Disposable {
   cid: CID
   /** The version of the name. */
   version: string
-  hasValue: boolean
+  /** It is the name's only value. */
+  isNamed: boolean
+  /** The name has several trees, of which this is the merge. */
+  isMerged: boolean
   /** False while the tree is new or as an import has left it. Only then may an import replace it. */
   isWritten: boolean
 }
@@ -39,15 +46,57 @@ export async function currentRoot(deps: RpcDeps, options: Abortable): Promise<Tr
   refuseOnStorage(online)
 
   const { value, conflicts, version } = await requireRecords(online.components).names.current(fileTreeName, options)
-  const isWritten = value !== null && !value.startsWith(importedPrefix)
-  const cid = value === null ? await firstRoot(deps, options) : parseCid(value.replace(importedPrefix, ''))
-  if (!cid || conflicts.length > 0) {
-    const mend = advise`set it to the CID of a directory with '${commands.nameSet(fileTreeName, 'CID')}'`
-    throw new NodeError('REQUEST_INVALID', advise`the name of the file tree has a conflict or no CID; ${mend}`)
-  }
+  const values = [value, ...conflicts].filter((text) => text !== null)
+  const [first = await firstRoot(deps, options), ...others] = values.map(rootIn)
+  const isMerged = others.length > 0
+  const isWritten = isMerged || values.some((text) => !text.startsWith(importedPrefix))
+  const isNamed = value !== null && conflicts.length === 0
 
-  const kept = deps.store.whole.keep(refusePrivateBlock(cid))
-  return { cid, version, hasValue: value !== null, isWritten, [Symbol.dispose]: () => kept[Symbol.dispose]() }
+  const kept = isMerged ? await keepMerged(deps, first, { ...options, others }) : keep(deps, first)
+  return { ...kept, version, isNamed, isMerged, isWritten }
+}
+
+function rootIn(value: string): CID {
+  const cid = parseCid(value.replace(importedPrefix, ''))
+  if (cid) return refusePrivateBlock(cid)
+
+  const mend = advise`set it to the CID of a directory with '${commands.nameSet(fileTreeName, 'CID')}'`
+  throw new NodeError('REQUEST_INVALID', advise`the name of the file tree has no CID; ${mend}`)
+}
+
+function keep({ store }: RpcDeps, cid: CID): { cid: CID } & Disposable {
+  const kept = store.whole.keep(refusePrivateBlock(cid))
+  return { cid, [Symbol.dispose]: () => kept[Symbol.dispose]() }
+}
+
+async function keepMerged(
+  deps: RpcDeps,
+  first: CID,
+  { others, signal }: Abortable & { others: readonly CID[] },
+): Promise<{ cid: CID } & Disposable> {
+  const { readable, needOnline } = deps
+  using lease = readable.lease('files', { isForPin: true })
+  await using writer = readable.writer(lease)
+  await using content = contentOf({ store: readable, online: needOnline() }, { root: first, lease, signal })
+
+  let cid = first
+  for (const other of others) {
+    cid = await mergeTrees(treeOf({ cid, isWritten: true }, { content, writer, signal }), other)
+    await writer.flush({ signal })
+  }
+  return keep(deps, cid)
+}
+
+export function treeOf(
+  { cid, isWritten }: Pick<TreeRoot, 'cid' | 'isWritten'>,
+  { content, writer, signal }: Abortable & { content: Content; writer: BlockWriter },
+): Tree {
+  return {
+    root: cid,
+    isWritten,
+    reader: { get: async (cid) => await content.get(refusePrivateBlock(cid), { signal }) },
+    writer: { put: (block) => writer.put(block, { signal }) },
+  }
 }
 
 /** The root while the name has no value. An import by 0.7.0 has left the tree only as a pin with a label. */

@@ -21,8 +21,16 @@ import type { RpcDeps } from '../deps.ts'
 import { type RpcContext, resolveIpfsPath } from '../paths.ts'
 import type { Rpc } from '../rpc.ts'
 import { copy, editOf, type Placing, profileOf, remove, requirePlace } from './changes.ts'
-import type { Change, Tree } from './file-tree.ts'
-import { doesNotExist, type Lookup, lookUp, requireFile, type TreePath, textOfPath } from './lookup.ts'
+import {
+  type Change,
+  doesNotExist,
+  type Lookup,
+  lookUp,
+  requireFile,
+  type Tree,
+  type TreePath,
+  textOfPath,
+} from './lookup.ts'
 import { lookUpNow } from './reads.ts'
 
 type TreeContext = RpcContext & { rpc: Rpc }

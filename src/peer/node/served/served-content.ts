@@ -227,6 +227,15 @@ export class ServedContent implements AsyncDisposable {
     await this.#linkRows.flush()
   }
 
+  /** For parts that are removed from a pin whose next version replaces it: they are withheld once no root has them. */
+  async withholdRemoved(parts: readonly CID[], options: Abortable): Promise<void> {
+    if (this.#kind !== 'pins' || parts.length === 0) return
+
+    const mark = (cid: CID): undefined => void this.#marks.add('ended', cid)
+    for (const part of parts) await walkBlocks(this.#walking, part, mark, options)
+    await this.save().catch(logged(this.#deps.log, 'save the index of served blocks'))
+  }
+
   /** Resolves when the index can be used. Without a running peer, that happens when it is first needed. */
   prepared(): Promise<void> {
     this.#prepared ??= this.#prepare()

@@ -21,7 +21,7 @@ type Deps = Pick<
 
 export interface PinMethods extends Pick<Peer, 'pinSet' | 'pinRemove' | 'pinRestore' | 'pinList' | 'pinOrphans'> {
   pinAdd(ref: string, options?: PinOptions & KeyOptions & ResolvedListener): Promise<PinInfo>
-  gc(options?: LongOptions): Promise<Collected>
+  gc(options?: LongOptions & { keepsRemoved?: boolean }): Promise<Collected>
   verify(options?: LongOptions): Promise<Verified>
 }
 

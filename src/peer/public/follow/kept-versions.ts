@@ -15,6 +15,7 @@ import { clusterPins } from '../../ground/pins/pinning-deps.ts'
 import { pinContent } from '../../ground/pins/pins.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
 import type { UnpinRequest } from '../../ground/pins/pinset-types.ts'
+import { namedPartInTheWay } from '../../ground/pins/replace/named-parts.ts'
 import { decide, nameInTheWay, type SuccessorDeps, statusIfPinned } from '../../ground/pins/replace/successor.ts'
 import type { NameFollow } from './row.ts'
 import { StoredVersion } from './stored-version.ts'
@@ -128,7 +129,8 @@ export class KeptVersions {
     const facts = { old, isContained: false, isOffloaded: false, isByKey: false }
     if (!successor || decide(this.#deps, { ...facts, successor }) === 'wait') return true
 
-    return (await nameInTheWay(this.#deps, cid, options)) !== undefined
+    if ((await nameInTheWay(this.#deps, cid, options)) !== undefined) return true
+    return (await namedPartInTheWay(this.#deps, { ...options, old: cid, successor: current.cid })) !== undefined
   }
 
   async #release(follow: NameFollow, cid: CID, { now = false, isReplaced, signal }: Ending & Removal): Promise<void> {

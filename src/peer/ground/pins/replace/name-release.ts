@@ -8,6 +8,7 @@ import type { Pins } from '../../../../content/pins/pins.ts'
 import { targetsOf } from '../../../../content/records/name-targets.ts'
 import type { Names } from '../../../../content/records/names.ts'
 import type { NameWrite } from './jobs.ts'
+import { namedPartInTheWay, type Replacing } from './named-parts.ts'
 import type { Obstacle } from './retries.ts'
 import {
   decide,
@@ -20,6 +21,8 @@ import {
 
 const unanswered: Obstacle = 'too few members answer for its pin'
 
+type Ending = { isFinal: boolean; successor?: CID } | { obstacle: Obstacle }
+
 export class NameRelease {
   readonly #deps: SuccessorDeps
   readonly #pins: Pins
@@ -28,11 +31,12 @@ export class NameRelease {
   readonly #options: Abortable
   /** The version that the write has made. Undefined if its outcome is unknown. */
   readonly #madeVersion: string | undefined
+  readonly #keepPart: Replacing['keepPart']
 
   constructor(
     deps: SuccessorDeps,
     write: NameWrite,
-    { madeVersion, signal }: Abortable & { madeVersion?: string | undefined },
+    { madeVersion, keepPart, signal }: Pick<Replacing, 'keepPart' | 'signal'> & { madeVersion?: string | undefined },
   ) {
     const { pins, names } = deps.needOnline().components
     this.#deps = deps
@@ -41,6 +45,7 @@ export class NameRelease {
     this.#write = write
     this.#options = { signal }
     this.#madeVersion = madeVersion
+    this.#keepPart = keepPart
   }
 
   async run(): Promise<Obstacle | undefined> {
@@ -96,18 +101,24 @@ export class NameRelease {
     const obsolete = obsoleteTags(tags, { name, version: now.version, isNamed, winner })
     if (obsolete.length === 0) return undefined
 
-    const ending = isNamed ? { isFinal: false } : await this.#endingOf(cid, now)
+    const ending: Ending = isNamed ? { isFinal: false } : await this.#endingOf(cid, now)
     if ('obstacle' in ending) return ending.obstacle
 
     // A name that was set without a pin of its own may rely on this one.
     const isKeptOtherwise = isNamed || ids.length > tags.length
-    const obstacle = isKeptOtherwise
-      ? undefined
-      : await nameInTheWay(this.#deps, cid, { ...this.#options, except: name })
+    const obstacle = isKeptOtherwise ? undefined : await this.#otherNameInTheWay(cid, ending.successor)
     if (obstacle !== undefined) return obstacle
 
-    for (const tag of obsolete) await this.#pins.unpin(cid, { ...this.#options, ...ending, tag, isAutomatic: isByKey })
+    const removal = { ...this.#options, isFinal: ending.isFinal, isAutomatic: isByKey }
+    for (const tag of obsolete) await this.#pins.unpin(cid, { ...removal, tag })
     return undefined
+  }
+
+  async #otherNameInTheWay(old: CID, successor: CID | undefined): Promise<Obstacle | undefined> {
+    return (
+      (await nameInTheWay(this.#deps, old, { ...this.#options, except: this.#write.name })) ??
+      (await namedPartInTheWay(this.#deps, { ...this.#options, old, successor, keepPart: this.#keepPart }))
+    )
   }
 
   /** A strict read can miss a plain write that was made here while the voters were out of reach. */
@@ -117,7 +128,7 @@ export class NameRelease {
   }
 
   /** Content that the name has left is released once its successor has its copies, or if there is none. */
-  async #endingOf(cid: CID, now: NameInfo): Promise<{ isFinal: boolean } | { obstacle: Obstacle }> {
+  async #endingOf(cid: CID, now: NameInfo): Promise<Ending> {
     const { request, skipsTrash } = this.#write
 
     // A busy name may have moved on, to content whose copies are always yet to come. What this write named suffices.
@@ -132,7 +143,8 @@ export class NameRelease {
       const pair = { ...this.#options, successor: candidate, old: cid }
       const isContained = !skipsTrash && (await isKnownToContain(this.#deps, pair))
       const decision = decide(this.#deps, { ...this.#write, old, successor, isContained })
-      return decision === 'wait' ? { obstacle: lackOfCopies(successor) } : { isFinal: decision === 'end' }
+      if (decision === 'wait') return { obstacle: lackOfCopies(successor) }
+      return { isFinal: decision === 'end', successor: candidate }
     }
     return { isFinal: false }
   }

@@ -16,6 +16,7 @@ import type { Random } from '../../../../base/random.ts'
 import { advise, type Sentence } from '../../../../base/suggestions.ts'
 import { TurnsByKey } from '../../../../base/turns.ts'
 import { nameLabelPrefix, newNameTag, tagsOfName } from '../../../../content/pins/name-tags.ts'
+import { fileTreeName } from '../../../../content/records/name-keys.ts'
 import { targetsOf } from '../../../../content/records/name-targets.ts'
 import { requireName, type SetOptions } from '../../../../content/records/names.ts'
 import type { BlockWriter } from '../../../../core/ports.ts'
@@ -23,6 +24,7 @@ import { counted } from '../../../../core/units.ts'
 import { NodeError } from '../../../home/errors.ts'
 import { requireRecords } from '../../../node/membership.ts'
 import { operationLimits } from '../../limits.ts'
+import { contentOf } from '../../reading/content.ts'
 import type { KeyOptions } from '../../reading/reading.ts'
 import { removeLocalRoot } from '../local-pins.ts'
 import { withNote } from '../pin-notes.ts'
@@ -33,6 +35,7 @@ import { pinContent } from '../pins.ts'
 import { waitForCopies } from '../wait-for-copies.ts'
 import { type NameWrite, nameWriteRows } from './jobs.ts'
 import { NameRelease } from './name-release.ts'
+import { namedPartInTheWay, type Replacing } from './named-parts.ts'
 import { type Obstacle, obstacleOf, Retries } from './retries.ts'
 import { nameInTheWay, type SuccessorDeps, statusIfPinned, waitBriefly } from './successor.ts'
 
@@ -306,15 +309,46 @@ export class NamedPins {
   ): Promise<Obstacle | undefined> {
     if (!clusterPins(this.#deps.pinning())) return await this.#releaseRoots(write, { signal })
 
-    return await new NameRelease(this.#deps, write, { madeVersion: written?.version, signal }).run()
+    const keepPart = this.#keeperOfParts(write, { signal })
+    return await new NameRelease(this.#deps, write, { madeVersion: written?.version, keepPart, signal }).run()
+  }
+
+  /**
+   * An old root of the file tree must not wait for a name, since it would keep and serve all that is removed later. So
+   * the tree pins a named part instead, and releases it like an earlier value, once no name points to it.
+   */
+  #keeperOfParts({ name, isByKey }: NameWrite, { signal }: Abortable): Replacing['keepPart'] {
+    if (name !== fileTreeName) return undefined
+
+    return async (root) => {
+      const { readable, needOnline, random } = this.#deps
+      const pinning = this.#deps.pinning()
+      using lease = readable.lease('named part', { isForPin: true })
+      await using content = contentOf({ store: readable, online: needOnline() }, { root, lease, signal })
+      if (clusterPins(pinning)) await content.fetchDag(root, { signal })
+
+      const cid = root.toV1().toString()
+      const job = { name, previous: [cid], request: undefined, isOffloaded: false, isByKey, skipsTrash: false }
+      // No write expects this version, so the request is obsolete from the start.
+      const tag = newNameTag(name, 'part', random)
+
+      try {
+        await this.pending.store(job)
+        await this.#rootTurns.run(cid, () => pinContent(pinning, root, { isOwn: true }, { tag, signal }))
+      } finally {
+        this.pending.takeOver(job)
+      }
+    }
   }
 
   /** Outside a cluster: removes the write's roots that are kept only for names, unless a name points to them. */
-  async #releaseRoots({ name, previous, request }: NameWrite, options: Abortable): Promise<Obstacle | undefined> {
+  async #releaseRoots(write: NameWrite, options: Abortable): Promise<Obstacle | undefined> {
+    const { name, previous, request, skipsTrash } = write
+    const { store } = this.#deps
     const { names } = requireRecords(this.#deps.needOnline().components)
 
     const release = async (cid: CID): Promise<Obstacle | undefined> => {
-      if (!this.#deps.store.pins.get(cid)?.isForNames) return undefined
+      if (!store.pins.get(cid)?.isForNames) return undefined
 
       // This read also completes a write that a crash has interrupted.
       const current = await names.current(name, options)
@@ -322,10 +356,16 @@ export class NamedPins {
       // The next write of that name releases the root.
       for await (const _name of names.pointingAt(cid, options)) return undefined
 
-      const obstacle = await nameInTheWay(this.#deps, cid, options)
-      if (obstacle === undefined) await removeLocalRoot(this.#deps.pinning(), cid, { isForNames: true, isReplaced })
+      const successor = targetsOf(current).find((target) => store.pins.get(target)?.recursive)
+      const replacing = { ...options, old: cid, successor, keepPart: this.#keeperOfParts(write, options) }
+      const obstacle =
+        (await nameInTheWay(this.#deps, cid, options)) ?? (await namedPartInTheWay(this.#deps, replacing))
+      if (obstacle !== undefined) return obstacle
 
-      return obstacle
+      // There is no trash here, so a tree that was replaced as a whole gets the grace period of its items.
+      if (name === fileTreeName && !skipsTrash) await store.spareRemoved([cid], 0)
+      await removeLocalRoot(this.#deps.pinning(), cid, { isForNames: true, isReplaced })
+      return undefined
     }
 
     for (const cid of [...previous, ...(request ? [request.cid] : [])]) {

@@ -1,6 +1,6 @@
 // The option `replaces`: a new pin, the successor, takes the place of an old one. The old pin ends once the successor
-// has its copies and no name points to the old pin. The call that pins the successor waits a few seconds for that. If
-// an obstacle remains, the replacement is stored, and tried again in the background.
+// has its copies and no name needs the old pin. The call that pins the successor waits a few seconds for that. If an
+// obstacle remains, the replacement is stored, and tried again in the background.
 // A request is one act of pinning. A pin has several if it was pinned more than once.
 import { CID } from 'multiformats/cid'
 import { option } from '../../../../advice/option.ts'
@@ -15,6 +15,7 @@ import { withNote } from '../pin-notes.ts'
 import type { PinRequestOptions } from '../pin-request.ts'
 import { pinsetOf } from '../pinset.ts'
 import { type Replacement, replacementRows } from './jobs.ts'
+import { namedPartInTheWay } from './named-parts.ts'
 import { type Obstacle, obstacleOf, Retries } from './retries.ts'
 import {
   decide,
@@ -137,8 +138,12 @@ export class PinReplacements {
     const decision = decide(this.#deps, { ...replacement, old, successor })
     if (decision === 'wait') return lackOfCopies(successor)
 
+    const endsPublication = replacement.deployKey !== undefined
+    const replacing = { ...options, old: cid, successor: CID.parse(replacement.successor), endsPublication }
     const obstacle =
-      (await nameInTheWay(this.#deps, cid, options)) ?? (await this.beforeEnd(replacement, options.signal))
+      (await nameInTheWay(this.#deps, cid, options)) ??
+      (await namedPartInTheWay(this.#deps, replacing)) ??
+      (await this.beforeEnd(replacement, options.signal))
     if (obstacle !== undefined) return obstacle
 
     await this.#passOn(replacement)

@@ -1,0 +1,99 @@
+// Finds what a commit takes out of the file tree, and starts a grace period for it on every member that is online. Only
+// those items are kept, since keeping each root would also keep every version of the directories above them.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { diffEntries, isSameContent } from '../../../content/files/read/diff.ts'
+import { codecs } from '../../../core/block.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { keyOfNode } from '../../../core/walk.ts'
+import { clusterPins } from '../../ground/pins/pinning-deps.ts'
+import { statusIfPinned } from '../../ground/pins/replace/successor.ts'
+import type { RpcDeps } from '../deps.ts'
+import { fileTreeLimits } from '../limits.ts'
+import { typeOf } from './lookup.ts'
+
+interface Item {
+  cid: CID
+  tsize: number
+}
+
+interface Displaced extends Item {
+  /** False if a newer version has taken its place. */
+  isRemoved: boolean
+}
+
+/**
+ * Call it while `before` is still pinned. Returns false if no machine that has `before` has agreed to keep the items, so
+ * that it must not skip the trash.
+ */
+export async function spareDisplaced(
+  deps: RpcDeps,
+  { before, after, signal }: Abortable & { before: CID; after: CID },
+): Promise<boolean> {
+  const comparison = new TreeComparison(deps.readable, { signal })
+  await comparison.compare({ cid: before, tsize: 0 }, after)
+  const displaced = comparison.displaced()
+  if (displaced.length === 0) return true
+
+  const removed = displaced.filter(({ isRemoved }) => isRemoved).map(({ cid }) => cid)
+  await deps.needOnline().components.servedContent.withholdRemoved(removed, { signal })
+
+  const roots = displaced.length > fileTreeLimits.sparedItemsMax ? [before] : displaced.map(({ cid }) => cid)
+  const sizeBytes = displaced.reduce((sum, { tsize }) => sum + tsize, 0)
+  const [keepers] = await Promise.all([
+    clusterPins(deps.pinning())?.spareElsewhere(roots, { sizeBytes, signal }),
+    deps.store.spareRemoved(roots, sizeBytes),
+  ])
+  if (!keepers || deps.store.pins.get(before)) return true
+
+  const holders = (await statusIfPinned(deps, before, { signal }))?.holders ?? []
+  return holders.length === 0 || holders.some((holder) => keepers.includes(holder))
+}
+
+/** It reads only the directories on changed paths, and fetches nothing. */
+class TreeComparison {
+  readonly #reader: BlockReader
+  readonly #options: Abortable
+  readonly #left: Displaced[] = []
+  /** By `keyOfNode`. An entry that has left one path and arrived at another was only moved. */
+  readonly #arrived = new Set<string>()
+
+  constructor(reader: BlockReader, options: Abortable) {
+    this.#reader = reader
+    this.#options = options
+  }
+
+  displaced(): Displaced[] {
+    return this.#left.filter(({ cid }) => !this.#arrived.has(keyOfNode(cid)))
+  }
+
+  async compare(before: Item, after: CID): Promise<void> {
+    if (isSameContent(before.cid, after)) return
+
+    try {
+      const wasDirectory = await this.#isDirectory(before.cid)
+      const isDirectory = await this.#isDirectory(after)
+      if (wasDirectory && isDirectory) await this.#compareEntries(before.cid, after)
+      else this.#left.push({ ...before, isRemoved: wasDirectory !== isDirectory })
+    } catch {
+      // What cannot be compared is kept whole.
+      this.#options.signal?.throwIfAborted()
+      this.#left.push({ ...before, isRemoved: false })
+    }
+  }
+
+  async #compareEntries(before: CID, after: CID): Promise<void> {
+    const reader = this.#reader
+
+    for await (const [old, now] of diffEntries({ reader, root: before }, { reader, root: after }, this.#options)) {
+      if (now) this.#arrived.add(keyOfNode(now.cid))
+
+      if (old && now) await this.compare(old, now.cid)
+      else if (old) this.#left.push({ ...old, isRemoved: true })
+    }
+  }
+
+  async #isDirectory(cid: CID): Promise<boolean> {
+    return cid.code === codecs.dagPb && typeOf(await this.#reader.get(cid, this.#options)) === 'directory'
+  }
+}
