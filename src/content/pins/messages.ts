@@ -205,8 +205,11 @@ const request = rows('request', 'kind', {
     /** Asks for one digest per partition, instead of one for all. */
     isDetailed: flag,
   },
-  /** The receiver starts a grace period for what it has of these DAGs. Answered with `noted`; 0.8.0 refuses it. */
-  spare: { roots: list('list of blocks', cid, pinLimits.perMessage), sizeBytes: rounded('size') },
+  /**
+   * The receiver starts a grace period for what it has of these parts of a pin. Answered with `has`, for a whole copy of
+   * that pin. 0.8.0 refuses it.
+   */
+  spare: { pinned: cid, parts: list('list of blocks', cid, pinLimits.perMessage), sizeBytes: rounded('size') },
 })
 export type Request = TypeOf<typeof request>
 

@@ -7,7 +7,6 @@ import { codecs } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { keyOfNode } from '../../../core/walk.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
-import { statusIfPinned } from '../../ground/pins/replace/successor.ts'
 import type { RpcDeps } from '../deps.ts'
 import { fileTreeLimits } from '../limits.ts'
 import { typeOf } from './lookup.ts'
@@ -38,16 +37,13 @@ export async function spareDisplaced(
   const removed = displaced.filter(({ isRemoved }) => isRemoved).map(({ cid }) => cid)
   await deps.needOnline().components.servedContent.withholdRemoved(removed, { signal })
 
-  const roots = displaced.length > fileTreeLimits.sparedItemsMax ? [before] : displaced.map(({ cid }) => cid)
+  const parts = displaced.length > fileTreeLimits.sparedItemsMax ? [before] : displaced.map(({ cid }) => cid)
   const sizeBytes = displaced.reduce((sum, { tsize }) => sum + tsize, 0)
-  const [keepers] = await Promise.all([
-    clusterPins(deps.pinning())?.spareElsewhere(roots, { sizeBytes, signal }),
-    deps.store.spareRemoved(roots, sizeBytes),
+  const [isSparedElsewhere] = await Promise.all([
+    clusterPins(deps.pinning())?.spareElsewhere(before, { parts, sizeBytes, signal }),
+    deps.store.spareRemoved(parts, sizeBytes),
   ])
-  if (!keepers || deps.store.pins.get(before)) return true
-
-  const holders = (await statusIfPinned(deps, before, { signal }))?.holders ?? []
-  return holders.length === 0 || holders.some((holder) => keepers.includes(holder))
+  return isSparedElsewhere === true || deps.store.pins.get(before) !== undefined
 }
 
 /** It reads only the directories on changed paths, and fetches nothing. */
