@@ -34,7 +34,7 @@ export interface Write {
 }
 
 /** What can be fetched again yields before what may be the only copy. */
-const yieldingOrder: readonly GraceKind[] = ['released', 'fetches', 'writes']
+const yieldingOrder: readonly GraceKind[] = ['released', 'fetches', 'removed', 'writes']
 
 export class DiskRoom {
   /** Measures the space for new blocks. Without it, no grace period ends early. */
