@@ -121,7 +121,11 @@ test('a move is stored although nothing asks for the folder, since its history e
 
   const { reading, rpc } = partsOf(owner).local
   const timers = []
-  const clock = { timer: (_delayMs, fire) => void timers.push(fire) }
+  const timer = (_delayMs, fire) => {
+    timers.push(fire)
+    return () => {}
+  }
+  const clock = { timer }
   const stop = followMovesOf({ reading, clock, log: silentLog }, rpc.deps.needOnline())
   timers[0]()
   await until('the next round is planned', () => timers.length === 2)
