@@ -95,6 +95,7 @@ const Kept = ({ store }) => html`
 const followKinds = {
   current: 'well',
   snapshot: 'well',
+  edited: 'care',
   incomplete: 'care',
   updating: 'busy',
   waiting: 'care',

@@ -1,5 +1,6 @@
 // The work for one followed IPNS name: looks the name up, and replaces the kept version once a newer one is complete.
 // Whatever fails before that leaves the last good version, and is reported.
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { LongOptions } from '../../../api/operation.ts'
@@ -24,6 +25,7 @@ import { throughDnslink } from '../../home/dnslinks.ts'
 import { NodeError } from '../../home/errors.ts'
 import { withBase } from '../../sharing/tickets/follow/followed.ts'
 import { FollowedDirectory, type Updated } from '../../sharing/tickets/follow/from-store.ts'
+import { reportOf } from '../../sharing/tickets/follow/local-edits.ts'
 import { denyInVersion } from '../deny/later-versions.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import type { KeptVersions } from './kept-versions.ts'
@@ -61,7 +63,7 @@ export interface NameFollowerDeps extends PublicReadingDeps {
 }
 
 type Options = LongOptions & { signal: AbortSignal }
-type Standing = Pick<FollowInfo, 'state' | 'checked' | 'why'>
+type Standing = Pick<FollowInfo, 'state' | 'checked' | 'why' | 'edited'>
 
 /** What a check has done. */
 export interface Checked extends Partial<Updated> {
@@ -293,13 +295,14 @@ export class NameFollower extends WakeableWorker {
 
   #noteChecked(): void {
     const missing = this.directory?.missing
+    const edited = this.directory && reportOf(this.directory.edits, subjectOf(this.follow))
     if (missing?.listed.length) {
-      this.#report({ state: 'incomplete', why: sentenceOf(new IncompleteError(missing)) }, 'local')
+      this.#report({ ...edited?.standing, state: 'incomplete', why: sentenceOf(new IncompleteError(missing)) }, 'local')
       return
     }
 
-    this.standing = this.#withChecked({ state: 'current' })
-    this.#setback = undefined
+    this.standing = this.#withChecked(edited?.standing ?? { state: 'current' })
+    this.#setback = edited?.setback
   }
 
   #noteFailure(error: unknown): void {

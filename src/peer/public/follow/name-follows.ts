@@ -28,7 +28,7 @@ import { waitForCopies } from '../../ground/pins/wait-for-copies.ts'
 import type { KeyOptions } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
-import { hasMarker, hasMoved, originalsTable } from '../../sharing/tickets/follow/from-store.ts'
+import { figuresTable, hasMarker, hasMoved, originalsTable } from '../../sharing/tickets/follow/from-store.ts'
 import { requireApartFromHome } from '../../sharing/tickets/guest/target.ts'
 import type { PublicReadingDeps } from '../outside/public-reading.ts'
 import { type Checked, NameFollower, type NameFollowerDeps } from './follower.ts'
@@ -107,7 +107,8 @@ export class NameFollows {
       const { follower, ...checked } = await this.#add({ ...request, directory: path }, { signal, onProgress })
       follower.directory!.missing.requireNone()
 
-      const { sizeBytes = 0, sources = {}, setAside = [], foreign = [] } = checked
+      const { sizeBytes = 0, sources = {}, setAside = [] } = checked
+      const foreign = [...follower.directory!.edits.paths, ...(checked.foreign ?? [])]
       const seconds = (ports.clock.monotonicMs() - startMs) / 1000
       const got = { cid: `${follower.follow.current!.cid}`, path, size: sizeBytes, seconds, sources, setAside }
       return { ...got, ...(foreign.length > 0 && { foreign }), ...(checked.pinned && { pinned: true }) }
@@ -284,8 +285,8 @@ export class NameFollows {
     const { versions, ports } = this.#deps
     await versions.end(follow, options)
 
-    const originals = originalsTable(ports.store, follow)
-    await deleteRows(originals, rowBatches(originals))
+    for (const table of [originalsTable(ports.store, follow), figuresTable(ports.store, follow)])
+      await deleteRows(table, rowBatches(table))
     await this.#table.write([{ delete: keyOf(subjectOf(follow)) }])
   }
 

@@ -40,6 +40,13 @@ for (const where of ['an open peer', 'a member'])
     assert.deepEqual(await filesIn(output), { ...expected, 'edited (my version)': 'my edit', 'gone/mine': 'mine' })
     assert.deepEqual(await pinsOf(peer), [])
 
+    const damaged = join(output, 'typed/now')
+    await writeFile(damaged, 'same size')
+    const again = await peer.get(name, { follow: true, public: where === 'a member', output })
+    assert.ok(again.foreign.includes(damaged))
+    assert.partialDeepStrictEqual(await followsOf(peer), [{ state: 'edited', edited: [damaged] }])
+    assert.equal(readFileSync(damaged, 'utf8'), 'same size')
+
     await assert.rejects(peer.get(name, { follow: true, output: join(output, 'inside') }), /followed already/)
     await peer.follows.remove(output)
     assert.deepEqual(await followsOf(peer), [])

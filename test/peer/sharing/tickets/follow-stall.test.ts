@@ -10,7 +10,7 @@ import { VirtualClock } from '../../../twins/clock.ts'
 test('a directory is not current while its update makes no progress', async () => {
   const clock = new VirtualClock()
   const update = Promise.withResolvers<undefined>()
-  const followed = { missing: { listed: [] }, update: () => update.promise, tidy: async () => {} }
+  const followed = { missing: { listed: [] }, edits: {}, update: () => update.promise, tidy: async () => {} }
   const follower = new LinkFollower({ clock, log: silentLog, expiredBeforeMs: () => 0 }, followed, '/share/copy')
   follower.noteChecked(undefined)
 

@@ -204,11 +204,11 @@ async function following(name, files) {
   await follows.add(ticket, { output: guest.at(name) })
 
   const follower = follows.followerOf(guest.at(name))
-  const until = (what, check) =>
+  const until = (what, check, state = 'current') =>
     eventually(what, async () => {
       await follower.step(new AbortController().signal)
-      assert.equal(follower.standing.state, 'current', follower.standing.why)
-      return await check()
+      assert.equal(follower.standing.state, state, follower.standing.why)
+      return await check(follower.standing)
     })
   await until('it is current', () => true)
   return until
@@ -226,11 +226,25 @@ test('a mode or a time follows alone, but not onto a file that the follower has 
   chmodSync(owner.at('modes/a/b/script'), 0o755)
   chmodSync(owner.at('modes/a/b'), 0o700)
   utimesSync(owner.at('modes/top'), 2_000, 2_000)
-  await until('they arrive', () => {
-    const modes = ['a/b/script', 'a/b'].map((name) => (statOf(name).mode & 0o777).toString(8))
-    return modes.join() === '755,700' && statOf('top').mtimeMs === 2_000_000
-  })
+  await until(
+    'they arrive',
+    () => {
+      const modes = ['a/b/script', 'a/b'].map((name) => (statOf(name).mode & 0o777).toString(8))
+      return modes.join() === '755,700' && statOf('top').mtimeMs === 2_000_000
+    },
+    'edited',
+  )
   assert.deepEqual([statOf('a/b/script').ino, statOf('a/edited').mtimeMs], [script.ino, edited.mtimeMs])
+})
+
+test('a file that is overwritten here is named until it is equal again, and stays', async () => {
+  const until = await following('damaged', { 'a/b/photo': 'photo', other: 'other' })
+  guest.write('damaged/a/b/photo', 'trash')
+  await until('it is named', ({ edited }) => edited.join() === guest.at('damaged/a/b/photo'), 'edited')
+  assert.equal(visible('damaged')['a/b/photo'], 'trash')
+
+  guest.write('damaged/a/b/photo', 'photo')
+  await until('it is current', () => true)
 })
 
 test('what the follower deletes comes back while the link is unchanged, and then a check writes nothing', async () => {

@@ -16,6 +16,7 @@ import { addressOfRef } from './addresses.js'
 const states = {
   current: ['well', 'Current'],
   snapshot: ['calm', 'Fixed content'],
+  edited: ['care', 'Edited here'],
   incomplete: ['care', 'Incomplete'],
   updating: ['busy', 'Updating'],
   waiting: ['care', 'Waiting'],

@@ -73,6 +73,7 @@ export async function applyChanges(versions: Versions, changes: readonly Change[
     if (stats?.isDirectory()) await syncPath(directory)
   }
 
+  await versions.edits.noteApplied(versions, changes, nowMs)
   await clearParking(top, trash)
   await rm(stagingOf(top), { recursive: true, force: true })
   return setAside

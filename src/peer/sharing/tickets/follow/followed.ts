@@ -32,6 +32,7 @@ import type { Shown } from '../messages.ts'
 import { lookAgain } from './addresses.ts'
 import { applyChanges, emptyTrash } from './apply.ts'
 import { followAttributes, forgetAttributes } from './attributes.ts'
+import { LocalEdits } from './local-edits.ts'
 import { withMoves } from './moves.ts'
 import { Originals } from './originals.ts'
 import { changesBelow, type Versions } from './plan.ts'
@@ -80,6 +81,7 @@ export class Followed {
   missing = new MissingEntries()
   /** The first paths that the last update found on the disk, and in no version that it knows. */
   foreign: string[] = []
+  readonly edits = new LocalEdits()
   /** Whether the last update was from a snapshot. */
   isSnapshot = false
   readonly #deps: GuestDeps
@@ -134,6 +136,7 @@ export class Followed {
     this.isSnapshot = isSnapshotTicket(ticket)
     if (options.repairs) this.#watched.clear()
     await this.#watched.check()
+    await this.edits.check(this.#watched)
 
     const hasVersion = bases.every((base) => shown.root.equals(base)) && (this.isSnapshot || shown.stamp === stamp)
     const awaitsFiles = this.missing.listed.some(({ reason }) => reason === 'withheld')
@@ -242,6 +245,8 @@ export class Followed {
       content,
       originals,
       watched: this.#watched,
+      edits: this.edits,
+      figures: store.table('figures'),
       nameChecks,
       nameKeyOf: await nameChecks.keyIn(join(path, followDirectory)),
       missing: unreadableIn(download.shown, path),

@@ -15,6 +15,7 @@ import { IncompleteError } from '../../../../content/files/write/missing.ts'
 import { timeOf } from '../../../../core/units.ts'
 import { guestTimes } from '../limits.ts'
 import type { Followed } from './followed.ts'
+import { reportOf } from './local-edits.ts'
 
 export interface FollowerDeps {
   clock: Clock
@@ -23,7 +24,7 @@ export interface FollowerDeps {
   expiredBeforeMs: (periodMs: number) => number
 }
 
-type Standing = Pick<FollowInfo, 'state' | 'checked' | 'why'>
+type Standing = Pick<FollowInfo, 'state' | 'checked' | 'why' | 'edited'>
 
 export class LinkFollower implements Worker {
   readonly name = 'following a link'
@@ -94,18 +95,19 @@ export class LinkFollower implements Worker {
   /** Takes the result of an update that has not failed. */
   noteChecked(got: Got | undefined): void {
     const { clock, log } = this.#deps
-    const { missing, isSnapshot } = this.#followed
+    const { missing, edits, isSnapshot } = this.#followed
     const checked = timeOf(clock.nowMs())
 
+    const edited = reportOf(edits, this.#path)
     if (missing.listed.length === 0) {
-      this.#standing = { state: isSnapshot ? 'snapshot' : 'current', checked }
-      this.#setback = undefined
+      this.#standing = { state: isSnapshot ? 'snapshot' : 'current', checked, ...edited?.standing }
+      this.#setback = edited?.setback
     } else {
       const why = sentenceOf(new IncompleteError(missing))
       const setback = this.#incompleteSetback(why)
       if (setback.what !== this.#setback?.what) log.warn(setback.what)
 
-      this.#standing = { state: 'incomplete', checked, why }
+      this.#standing = { ...edited?.standing, state: 'incomplete', checked, why }
       this.#setback = setback
     }
     if (!got) return

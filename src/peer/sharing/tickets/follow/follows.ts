@@ -74,7 +74,8 @@ export class Follows implements AsyncDisposable {
       followed.missing.requireNone()
 
       const unchanged = { cid: shown.root.toString(), path, size: 0, seconds: 0, sources: {} }
-      const { foreign, isSnapshot } = followed
+      const { isSnapshot } = followed
+      const foreign = [...followed.edits.paths, ...followed.foreign]
       return { ...(got ?? unchanged), ...(foreign.length > 0 && { foreign }), ...(isSnapshot && { snapshot: true }) }
     } finally {
       this.#startWorker(path, follower)

@@ -1,5 +1,6 @@
 // Brings the directory of a followed name to a version that is complete in the store, by the same rules as a directory
 // that follows a ticket: all is staged first, and a file of the user's is never deleted or replaced.
+
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -19,6 +20,7 @@ import { requireWithin, type SizeLimit } from '../../../ground/reading/size-limi
 import type { OnlineDeps } from '../../../node/online.ts'
 import { harmless } from '../guest/target.ts'
 import { applyChanges, emptyTrash } from './apply.ts'
+import { LocalEdits } from './local-edits.ts'
 import { Originals } from './originals.ts'
 import { type Change, changesBelow, type Versions } from './plan.ts'
 import { putStagingTree, stageWith, stagingOf } from './stage.ts'
@@ -62,6 +64,10 @@ export function originalsTable(store: Deps['store'], { id }: Follow): Table {
   return prefixed(store.table('follow-originals'), `${id}/`)
 }
 
+export function figuresTable(store: Deps['store'], { id }: Follow): Table {
+  return prefixed(store.table('follow-figures'), `${id}/`)
+}
+
 /** The marker is potluck's own directory inside the followed one. Without it, the disk may not be mounted. */
 export async function hasMarker(top: string): Promise<boolean> {
   return (await describe(join(top, followDirectory)))?.isDirectory() === true
@@ -78,6 +84,7 @@ export async function hasMoved({ id, bases }: Follow, { from, to }: { from: stri
 export class FollowedDirectory {
   /** What the last update could not write. */
   missing = new MissingEntries()
+  readonly edits = new LocalEdits()
   readonly #deps: Deps
   readonly #top: string
   readonly #watched: WatchedDirectories
@@ -88,9 +95,10 @@ export class FollowedDirectory {
     this.#watched = new WatchedDirectories(deps.clock)
   }
 
-  /** False if entries may have disappeared since the last update. */
+  /** False if entries may have disappeared or changed since the last update. */
   async isIntact(): Promise<boolean> {
     await this.#watched.check()
+    await this.edits.check(this.#watched)
     return this.#watched.has(this.#top)
   }
 
@@ -139,6 +147,8 @@ export class FollowedDirectory {
       content: store,
       originals,
       watched: this.#watched,
+      edits: this.edits,
+      figures: figuresTable(store, follow),
       nameChecks,
       nameKeyOf: await nameChecks.keyIn(join(top, followDirectory)),
       missing: new MissingEntries(),

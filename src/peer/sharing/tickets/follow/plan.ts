@@ -16,7 +16,8 @@ import { foldedName, requireSingleName } from '../../../../content/files/write/n
 import { followDirectory } from '../../../../content/files/write/temporary.ts'
 import { isUnreadable } from '../../../../content/store/errors.ts'
 import { codecs } from '../../../../core/block.ts'
-import type { BlockReader } from '../../../../core/ports.ts'
+import type { BlockReader, Table } from '../../../../core/ports.ts'
+import type { LocalEdits } from './local-edits.ts'
 import type { WatchedDirectories } from './watched.ts'
 
 export interface Change {
@@ -51,6 +52,10 @@ export interface Versions {
   originals: { has(path: string): boolean; add(path: string): void }
   /** Planning visits the directories that this lacks, and adds them. */
   watched: WatchedDirectories
+  /** Planning compares the unchanged files of those directories. */
+  edits: LocalEdits
+  /** The rows of `edits`. */
+  figures: Table
   nameChecks: NameChecks
   nameKeyOf: NameKey
   /** Collects what cannot be written. */
@@ -89,6 +94,9 @@ export async function* changesBelow(
 
   const unknownNames = [...onDisk.keys()].filter((name) => !holders.has(nameKeyOf(name)))
   noteForeign(versions, directory, unknownNames)
+
+  const unchanged = newEntries.entries().filter(([name]) => !changedNames.has(name))
+  await versions.edits.compare(versions, above, new Map(unchanged.map(([name, { cid }]) => [name, cid])))
 
   for (const name of allNames) {
     signal.throwIfAborted()
