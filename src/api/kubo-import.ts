@@ -5,7 +5,7 @@ import { count, flag, list, nullable, object, optional, type TypeOf, text, word 
 const leftBehind = object({
   kind: word(
     ['incomplete', 'unsupported', 'entry', 'direct', 'elsewhere', 'expired', 'new', 'key', 'name', 'denylist'],
-    'a pin that Kubo cannot give whole or that potluck cannot keep, an entry of the file tree, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, a pin made during the import, an IPNS key, an IPNS name whose content is not served, or a denylist that could not be taken whole',
+    'a pin that Kubo cannot give whole or that potluck cannot keep, an entry of the file tree, a direct pin, a pin of IPFS Cluster that this node lacks or that has expired, a pin made during the import, an IPNS key, an IPNS name whose content is not served or whose record has expired, or a denylist that could not be taken whole',
   ),
   cid: optional(text()),
   label: optional(text("the pin's or the key's name in Kubo, or the entry's or list's path")),

@@ -293,6 +293,24 @@ describe('moving a Kubo node in', { skip: withoutKubo }, () => {
     assert.deepEqual([keys.find(({ key }) => key === 'www').value, complete], [`/ipfs/${site}`, true])
   })
 
+  test('Kubo stays needed for a name whose record has expired, but not for a key that was never used', async (t) => {
+    await using kubo = await emptyKubo()
+    const site = await kubo.add('a site')
+    const name = await kubo.run('key', 'gen', 'www')
+    await kubo.run('key', 'gen', 'unused')
+    await kubo.run('name', 'publish', '--allow-offline', '--lifetime=1s', '--ttl=1s', '--key', 'www', site)
+    const peer = await (await homesFor(t)).start('a', open)
+    await eventually('it expires', () =>
+      kubo.run('routing', 'get', '--offline', `/ipns/${name}`).then(
+        () => false,
+        () => true,
+      ),
+    )
+
+    const { left, complete } = await peer.importKubo(kubo.url, { repo: kubo.repo })
+    assert.deepEqual([left.map(({ kind, label }) => `${kind} ${label}`), complete], [['name www'], false])
+  })
+
   test('content that only a name keeps gets a pin of its own', async (t) => {
     await using kubo = await emptyKubo()
     const cid = await kubo.add('a site')

@@ -45,6 +45,8 @@ const emptyDirectory = CID.parse('QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn
 /** The type of the query event that has the record. */
 const valueEvent = 5
 const noRecord = 'Kubo has no valid record of this name, so it has no value until you publish one'
+const awaitsRenewal =
+  'its record has expired, and Kubo reveals the value only after renewing it, a minute after it starts online; repeat the import then, or publish the name again'
 
 /** With `dryRun`, `moved` has the keys that would move. */
 export async function moveKeys(
@@ -78,6 +80,9 @@ export async function moveKeys(
       if (last && isBehind(moved, last)) {
         const why = `Kubo resolves it to ${last.value}, but its value in potluck is ${moved.value ?? 'missing'}`
         outcome.left.push({ kind: 'key', label: kuboKey.key, why })
+      } else if (moved.value === null && (await hasExpiredRecord(deps.kubo, name, { signal }))) {
+        outcome.moved.push(infoOf(moved))
+        outcome.left.push({ kind: 'name', label: kuboKey.key, why: awaitsRenewal })
       } else {
         outcome.moved.push(infoOf(moved.value === null ? { ...moved, note: noRecord } : moved))
       }
@@ -142,6 +147,18 @@ async function lastValue({ kubo, signer }: KeysDeps, name: string, options: Abor
   } catch (error) {
     if (isRefusal(error) && noValuePattern.test(sentenceOf(error))) return undefined
     throw error
+  }
+}
+
+/** Only an offline lookup tells an expired record from none. */
+async function hasExpiredRecord(kubo: KuboClient, name: string, options: Abortable): Promise<boolean> {
+  try {
+    // A record that is valid now was renewed since the last lookup, and its value has not moved either.
+    const events = await Array.fromAsync(kubo.lines('routing/get', { arg: name, offline: 'true' }, options))
+    return events.some(({ Type: type }) => type === valueEvent)
+  } catch (error) {
+    if (!isRefusal(error)) throw error
+    return /expired/.test(sentenceOf(error))
   }
 }
 
