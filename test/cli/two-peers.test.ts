@@ -194,3 +194,11 @@ test('a killed peer restarts with all its data, and a second peer in its home di
   assert.equal(await other.end('SIGTERM'), 0)
   assert.equal(await ben.end('SIGINT'), 0)
 })
+
+test('without a running peer, a removed pin is listed only in the trash', async () => {
+  assert.equal((await anna.run('pin', 'rm', cid)).code, 0)
+  await anna.end('SIGTERM')
+
+  const listed = async (...flags) => (await program.run(anna.home, ['pin', 'ls', ...flags])).lines.map((pin) => pin.cid)
+  assert.deepEqual([await listed(), await listed('--removed')], [[], [cid]])
+})

@@ -298,6 +298,7 @@ const pinsEntrance = [
   'pins',
   'pool',
   'folder-set',
+  'stopped',
   'ports',
   'types',
   'errors',

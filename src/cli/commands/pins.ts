@@ -209,6 +209,9 @@ const registerRestoreAndList: Register = (pin) => {
         const isUnkept = pinned.state === 'fetching' || pinned.state === 'failed'
         if (isUnkept && piped !== undefined && output.printsValues) output.say(`not pinned: ${shown(pinned)}`)
         else await output.result(pinned, shown(pinned), piped)
+
+        const isBroken = pinned.state === 'incomplete' || pinned.lost !== undefined
+        if (isBroken && piped !== undefined && output.printsValues) output.say(`incomplete: ${verbosePinLine(pinned)}`)
       }
     }),
   })

@@ -13,13 +13,15 @@ export function localRecords(table: Table, prefix: string): { key: string; sibli
   const end = `${prefix.slice(0, -1)}0`
   const rows = [...table.range({ from: indexRow(prefix), to: indexRow(end) })]
 
-  return rows.map(([row]) => {
-    const key = keyOfIndexRow(row)
-    const partition = partitionOf(key)
-    const bytes = table.get(rowOf(kinds.owned, partition, key)) ?? table.get(rowOf(kinds.stoodIn, partition, key))
-    const siblings = bytes ? decodeSet(key, bytes).siblings : []
-    return { key, siblings: siblings.map(({ write }) => write) }
-  })
+  return rows.map(([row]) => localRecord(table, keyOfIndexRow(row)))
+}
+
+/** It has no siblings if this machine does not store the record. */
+export function localRecord(table: Table, key: string): { key: string; siblings: Write[] } {
+  const partition = partitionOf(key)
+  const bytes = table.get(rowOf(kinds.owned, partition, key)) ?? table.get(rowOf(kinds.stoodIn, partition, key))
+  const siblings = bytes ? decodeSet(key, bytes).siblings : []
+  return { key, siblings: siblings.map(({ write }) => write) }
 }
 
 /** Deletes a record's rows without leaving a tombstone, as if this machine had never stored it. */

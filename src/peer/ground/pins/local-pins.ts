@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { isOfAnyName } from '../../../content/pins/name-tags.ts'
 import {
   isClusterPin,
+  type Pin,
   pinKey,
   registeredRow,
   relabeledPrefix,
@@ -12,7 +13,9 @@ import {
   unpinnedPrefix,
 } from '../../../content/pins/pin.ts'
 import type { Roots } from '../../../content/pins/ports.ts'
+import { removedPinIn } from '../../../content/pins/stopped.ts'
 import type { PinOptions } from '../../../content/pins/types.ts'
+import { localRecord } from '../../../content/records/local-records.ts'
 import type { Store } from '../../../content/store/open.ts'
 import { otherVersionOf } from '../../../core/cid.ts'
 import { type Reason, type RootEdit, superseded } from '../../../core/roots.ts'
@@ -90,6 +93,14 @@ export function unpinOneVersion(pinning: LocalPinsDeps, { cid, kept }: { cid: CI
   // Both versions share one root. Adding it without `keepsOtherVersion` leaves it pinned only under `kept`.
   const roots = rootsIn(pinning)
   return roots.add(kept, { edits: [], reason: superseded, rows, keepsRequests: true, expiry: roots.expiryOf?.(kept) })
+}
+
+/** Without a running peer: the removed cluster pin for which the store still has this root. */
+export function removedPinOf({ store, components }: LocalPinsDeps, cid: CID): Pin | undefined {
+  if (components) return undefined
+
+  const recordOf = (key: string) => localRecord(store.table(clusterTables.records), key)
+  return removedPinIn(store.table(clusterTables.pins), cid, recordOf)
 }
 
 /** The other version of `cid`, if both are local pins. */

@@ -1,9 +1,11 @@
 // Pins that are only roots in the local store. They have one copy and no trash. local-pins.ts changes the roots,
 // local-expiry.ts ends them, and local-repair.ts fetches what they have lost.
+
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
+import { endOf } from '../../../content/pins/pin.ts'
 import type { BriefPin } from '../../../content/pins/types.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { timeOf } from '../../../core/units.ts'
@@ -12,7 +14,7 @@ import { nameLookup } from '../../node/named-content.ts'
 import { type DamagedPin, repairAdvice } from './damaged-pins.ts'
 import { awaitedName } from './local-expiry.ts'
 import { localLabelOf } from './local-labels.ts'
-import { otherLocalVersion, pinLocally, removeLocalRoot, rootsIn, unpinOneVersion } from './local-pins.ts'
+import { otherLocalVersion, pinLocally, removedPinOf, removeLocalRoot, rootsIn, unpinOneVersion } from './local-pins.ts'
 import { noClusterCopies, notPinned, notRemoved, stillPinned, unpinnedInfo } from './pin-info.ts'
 import { overruledNote, withNote } from './pin-notes.ts'
 import { expiryOf, labelsOf, type PinRequestOptions } from './pin-request.ts'
@@ -86,7 +88,7 @@ export class LocalPinset implements Pinset {
   }
 
   async status(cid: CID, options: Abortable): Promise<PinInfo> {
-    if (!rootsIn(this.#pinning).has(cid)) throw notPinned(cid)
+    if (!this.#isPinned(cid)) throw notPinned(cid)
 
     return await this.describe(cid, options)
   }
@@ -101,7 +103,7 @@ export class LocalPinset implements Pinset {
   }
 
   async *list({ removed, signal }: Abortable & { removed?: boolean | undefined }): AsyncGenerator<PinInfo> {
-    if (removed) return
+    if (removed) return yield* this.#trash({ signal })
 
     // One check of all pins walks the DAGs that they share only once.
     await this.#pinning.damagedPins.all({ signal })
@@ -113,7 +115,7 @@ export class LocalPinset implements Pinset {
   }
 
   statuses(cids: readonly CID[], options: Abortable): Promise<PinInfo[]> {
-    const pinned = cids.filter((cid) => rootsIn(this.#pinning).has(cid))
+    const pinned = cids.filter((cid) => this.#isPinned(cid))
     return Promise.all(pinned.map((cid) => this.describe(cid, options)))
   }
 
@@ -155,7 +157,26 @@ export class LocalPinset implements Pinset {
       await breaks.due({ signal })
 
       // The pin may have ended since it was listed.
-      if (rootsIn(this.#pinning).has(cid)) yield cid
+      if (this.#isPinned(cid)) yield cid
+    }
+  }
+
+  #isPinned(cid: CID): boolean {
+    return rootsIn(this.#pinning).has(cid) && !removedPinOf(this.#pinning, cid)
+  }
+
+  async *#trash({ signal }: Abortable): AsyncGenerator<PinInfo> {
+    const { store, clock, components } = this.#pinning
+    if (components) return
+
+    const breaks = new Breaks(clock)
+    for (const { cid } of store.pins.list()) {
+      await breaks.due({ signal })
+      const pin = removedPinOf(this.#pinning, cid)
+      const endMs = pin && endOf(pin)
+      if (endMs === undefined || endMs <= clock.nowMs()) continue
+
+      yield { ...unpinnedInfo(cid.toString()), ...(pin?.label && { label: pin.label.name }), expires: timeOf(endMs) }
     }
   }
 
