@@ -29,3 +29,15 @@ export const print = advise`'${commands.invite()}' prints one`
 export const createOnMember = advise`run '${commands.invite()}' on a member`
 
 export const neededByHub = advise`the hub needs a new invite from '${commands.inviteHub()}'`
+
+/** Replaces the promise that an absent machine may return at any time. Undefined if no hub is in doubt. */
+export function returnDependsOn(hubs: readonly { peerId: string; release?: string | undefined }[]): string | undefined {
+  if (hubs.length === 0) return undefined
+
+  const facts = hubs.map(({ peerId, release }) =>
+    release === undefined
+      ? `the hub ${peerId} has not reported its release`
+      : `the hub ${peerId} runs potluck ${release}`,
+  )
+  return `${facts.join(', and ')}; upgrade any hub before 0.8.0, because it admits absent machines for only 7 days`
+}

@@ -110,6 +110,12 @@ const rotatedFields = {
   changedOver: optional(
     flag('roles are on now: earlier invites have ended, and absent machines may return at any time'),
   ),
+  doubtfulHubs: optional(
+    list(
+      object({ peerId: text<PeerId>(), release: optional(text('absent if the hub has not answered')) }),
+      'hubs that are, or may be, older than 0.8.0: after 7 days, absent machines cannot return through such a hub',
+    ),
+  ),
   folders: optional(
     list(
       object({

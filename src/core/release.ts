@@ -15,6 +15,12 @@ export interface OutdatedMember {
   isStorage?: boolean
 }
 
+/** A hub that runs a release before `oldestRelease`, or whose release is not known. */
+export interface DoubtfulHub {
+  peerId: PeerId
+  release?: string | undefined
+}
+
 export interface ReportsOutdated {
   /** The connected members that run, or may run, a release that is too old. Default: none. */
   outdated?(): readonly OutdatedMember[]

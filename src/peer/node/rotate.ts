@@ -76,6 +76,7 @@ export async function openClusterSecrets(
   // A machine that is in the ledger must not be treated as a hub, whatever protocols it speaks.
   const isForgotten = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) !== undefined
   const hubs = (): PeerId[] => knownHubs.wanted().flatMap(({ peer }) => (isForgotten(peer) ? [] : peer))
+  const memberHubs = (): PeerId[] => knownHubs.wanted().flatMap(({ peer }) => (ledger.roleOf(peer) ? peer : []))
   const onRenewed = (hub: PeerId): void => rotations.confirm(hub)
   const renewalDeps = { ...common, isForgotten, known: bootstrapPeers, hubs, onRenewed }
   const renewal = scope.use(new HubRenewal(renewalDeps))
@@ -83,7 +84,7 @@ export async function openClusterSecrets(
   const isHub = currentSecrets.current.kind === 'hub'
   if (isHub) scope.defer(await serveHubRenewal(renewalDeps))
 
-  const rotations = scope.use(await openRotations({ ...common, ledger, signer, hubs }))
+  const rotations = scope.use(await openRotations({ ...common, ledger, signer, hubs, memberHubs }))
   if (isHub) return { rotations, access: undefined, workers: [rotations, renewal] }
 
   const access = await openAccess(deps, rotations, scope)

@@ -19,6 +19,7 @@ import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { openCalls } from '../../../core/calls/calls.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Calls, Membership, Network, Signer } from '../../../core/ports.ts'
+import { type DoubtfulHub, isTooOld } from '../../../core/release.ts'
 import { equalRights, may, requireRight } from '../../../core/rights.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
@@ -44,6 +45,8 @@ export interface RotationDeps {
   log: Log
   /** The hubs that this peer knows, apart from members. */
   hubs?: () => readonly PeerId[]
+  /** The members that it knows to be hubs too. */
+  memberHubs?: () => readonly PeerId[]
   /** The secrets in force; undefined in the open network. */
   secrets: () => Secrets | undefined
   /**
@@ -64,6 +67,8 @@ export interface Rotated {
   missed: PeerId[]
   /** This rotation has turned roles on. */
   changedOver?: true
+  /** After a changeover: the hubs on which the return of the missed members may fail. */
+  doubtfulHubs?: DoubtfulHub[]
 }
 
 /** Starts answering other members' offers. The returned worker offers the secret to members that come back online. */
@@ -90,6 +95,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   readonly #refusedGenerations = new Map<PeerId, number>()
   /** Since when the secret has not matched the roles. */
   #mismatchSinceMs: number | undefined
+  /** The release that each hub last reported. */
+  readonly #hubReleases = new Map<PeerId, string>()
   readonly #turns = new Turns()
   #isClosed = false
 
@@ -130,7 +137,23 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     this.wake()
 
     const missed = others.filter((peer) => !reached.includes(peer))
-    return { generation: rotation.generation, reached, missed, ...(changedOver && { changedOver }) }
+    const rotated = { generation: rotation.generation, reached, missed, ...(changedOver && { changedOver }) }
+    const doubtfulHubs = changedOver && missed.length > 0 ? this.doubtfulHubs() : []
+    return doubtfulHubs.length > 0 ? { ...rotated, doubtfulHubs } : rotated
+  }
+
+  /** The hubs that are not known to keep the replaced key for the awaited members. An old one drops it after a week. */
+  doubtfulHubs(): DoubtfulHub[] {
+    const { hubs, memberHubs, network } = this.#deps
+    const all = [...(hubs?.() ?? []), ...(memberHubs?.() ?? [])].filter((peer) => peer !== network.self)
+
+    return all.flatMap((peerId): DoubtfulHub[] => {
+      const release = network.releaseOf?.(peerId) ?? this.#hubReleases.get(peerId)
+      if (release === undefined) return [{ peerId }]
+
+      this.#hubReleases.set(peerId, release)
+      return isTooOld(release) ? [{ peerId, release }] : []
+    })
   }
 
   /** The members and hubs that this peer has not seen with a newer secret since the changeover. */

@@ -34,7 +34,7 @@ const first = secretsOf({ kind: 'member', bytes: new Uint8Array(32).fill(1) })
 const repairMs = 2 * rotationLimits.repairDelayMs
 
 /** Machines with these roles. Each has its own view of them, which a test changes. */
-async function clusterOf(scope: Scope, given: string[]) {
+async function clusterOf(scope: Scope, given: string[], hubReleases = new Map()) {
   const [clock, random, networks] = [new VirtualClock(), seededRandom(1), new Map()]
   const signers = given.map(() => new Ed25519Signer(newIdentity()))
   const listeners = new Set<() => void>()
@@ -58,10 +58,15 @@ async function clusterOf(scope: Scope, given: string[]) {
     const machine = { self, roles, isAway: false, held: () => kept.live.secrets }
     const network = new MemoryNetwork(networks, self)
     const membership = { self, members: () => [], member: () => undefined, proven: () => !machine.isAway }
-    const deps = { network, membership, ledger, signer, clock, random, log: silentLog }
+    Object.assign(network, { releaseOf: (peer) => hubReleases.get(peer) })
+    const hubs = () => [...hubReleases.keys()]
+    const deps = { hubs, network, membership, ledger, signer, clock, random, log: silentLog }
     const rotations = scope.use(await kept.openRotations(deps))
     runWorkers(scope, deps, [rotations])
-    return Object.assign(machine, { rotate: (more) => clock.until(rotations.rotate({ exclude: [], ...more })) })
+    return Object.assign(machine, {
+      rotations,
+      rotate: (more) => clock.until(rotations.rotate({ exclude: [], ...more })),
+    })
   }
   const all = await Promise.all(signers.map(open))
   await all[0].rotate()
@@ -169,4 +174,13 @@ test('a hub admits storage machines with its previous key, and accepts no key fr
   assert.ok(valid.connects(valid.list()[1], 'store'))
   const next = { ...renewal, generation: 2, networkKey: key(3) }
   assert.throws(() => renewed(secrets, next, { ...told, from: 'store' }), { code: 'ROTATION_REFUSED' })
+})
+
+test('a return is not promised through a hub that is old, or whose release is unknown', async () => {
+  await using scope = new Scope()
+  const releases = new Map()
+  const { all } = await clusterOf(scope, ['admin'], releases)
+
+  releases.set('old', '0.7.0').set('new', '0.8.0').set('silent', undefined)
+  assert.deepEqual(all[0].rotations.doubtfulHubs(), [{ peerId: 'old', release: '0.7.0' }, { peerId: 'silent' }])
 })
