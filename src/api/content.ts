@@ -187,7 +187,9 @@ export const contentOperations = {
     body: 'path',
     options: {
       ...pinning,
-      expiresWith: optional(text('a name that will point to the content, and for which its expiry is not to wait')),
+      expiresWith: optional(
+        text('a name that will point to the content: it must not be a folder, and an expiry does not wait for it'),
+      ),
       reference: optional(flag('reference the files in place instead of copying them')),
       profile: optional(text('unixfs-v1-2025 or unixfs-v0-2015; default: the `profile` setting')),
       pin: optional(flag('pin and announce the content; default: true')),

@@ -7,10 +7,11 @@ import { addresses } from './content.ts'
 import { ui } from './devices.ts'
 import { finding } from './findings.ts'
 import { lockedFolder } from './folder-snapshots.ts'
+import { folderStatus } from './folders.ts'
 import { mount } from './mounts.ts'
 import { offSite } from './off-site.ts'
 import { operation, positional } from './operation.ts'
-import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
+import { cause, lostFields, type PreviewInfo, pinFields, preview } from './pins.ts'
 import {
   type CidText,
   cidText,
@@ -223,14 +224,21 @@ export type StopCheck = TypeOf<typeof stopCheck>
 const texts: Schema<readonly string[]> = list(text())
 const setting = either([text(), number(), flag(), texts])
 
+const refStatus = object({
+  ...pinFields,
+  folder: optional(folderStatus),
+})
+/** For a folder, or a path in one that is no pin, `folder` is set, and the other fields describe that folder's copies. */
+export type RefStatus = TypeOf<typeof refStatus>
+
 export const peerOperations = {
   status: operation({
     path: 'status',
-    summary: 'Get the status of this peer or one pin, or preview a membership change',
+    summary: 'Get the status of this peer, a pin or a folder, or preview a membership change',
     allows: 'read',
-    positional: positional<[ref?: CidText]>({ ref: optional(cidText('a pin')) }),
+    positional: positional<[ref?: CidText]>({ ref: optional(cidText('a pin or a folder')) }),
     options: { preview: optional(text('leave, forget=PEER or zone=NAME; without a ref')) },
-    result: either([peerStatus, pin, preview]),
+    result: either([peerStatus, refStatus, preview]),
   }),
   doctor: operation({
     path: 'doctor',
@@ -274,8 +282,8 @@ export interface PreviewOptions extends Abortable {
 /** The overloads of `status`, whose result type depends on its arguments. */
 export interface StatusMethod<Ref = string> {
   (): Promise<Status>
-  (ref: Ref, options?: Abortable): Promise<PinInfo>
+  (ref: Ref, options?: Abortable): Promise<RefStatus>
   (options: PreviewOptions): Promise<PreviewInfo>
-  (ref: Ref | undefined, options?: Abortable): Promise<Status | PinInfo>
+  (ref: Ref | undefined, options?: Abortable): Promise<Status | RefStatus>
   (options: Abortable): Promise<Status>
 }

@@ -83,7 +83,7 @@ export const replication = object({
 })
 export type Replication = TypeOf<typeof replication>
 
-export const pin = object({
+export const pinFields = {
   cid: text('for an unfinished pin whose CID is not known yet: its REF'),
   ref: optional(text('present only for an unfinished pin: what `background` was asked to pin')),
   fetched: optional(count('for an unfinished pin: the bytes that are here')),
@@ -127,7 +127,8 @@ export const pin = object({
     flag('in the `status` of a running peer: a DHT server or hub of the open network has an unexpired provider record'),
   ),
   within: optional(text('for a path below a pin: the CID of that pin, to which the fields about copies apply')),
-})
+}
+export const pin = object(pinFields)
 export type PinInfo = TypeOf<typeof pin>
 
 const collected = object({

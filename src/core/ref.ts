@@ -17,6 +17,13 @@ export interface Ref {
   isPinned?: true
 }
 
+/** A REF that begins like this means a name, even if a folder is called the same. No name begins like this. */
+export const onlyNamePrefix = '/name/'
+
+export function withoutNamePrefix(ref: string): string {
+  return ref.startsWith(onlyNamePrefix) ? ref.slice(onlyNamePrefix.length) : ref
+}
+
 /** Throws REF_INVALID with a sentence that says what is wrong. */
 export function parseRef(text: string): Ref {
   const bare = text.replace(/^ipfs:\/\//, '').replace(/^\/ipfs\//, '')

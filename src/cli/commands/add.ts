@@ -75,7 +75,7 @@ const addPaths: Action = async (context, paths, given) => {
 
   await using peer = await peerFor(context, flags)
   const options: AddOptions = { pin, onlyHash, ...addOptionsOf(rest), ...pinOptions }
-  if (name !== undefined && pinOptions.expiresMs !== undefined) options.expiresWith = name
+  if (name !== undefined) options.expiresWith = name
   const add = (path: string, how: LongOptions): Promise<Added> => {
     const attempt = (yes: boolean | undefined) => peer.add(pathOrStream(path), { ...options, ...how, yes })
     return withPrivateConsent(attempt, { source: path, yes, signal: how.signal ?? signal })

@@ -289,7 +289,7 @@ const modeLines = {
   receive: ['  receive only: changes on this disk are not sent, and have no copies'],
 }
 
-function statusText(info: FolderInfo): string {
+export function statusText(info: FolderInfo): string {
   const { name, mode = 'both', mounts = [], disk, systemFiles } = info
   const lines = [
     headline(info),

@@ -23,7 +23,7 @@ export const registerStatus: Register = (parent) =>
   define(parent, {
     name: 'status',
     args: '[ref]',
-    summary: 'show whether all data is replicated (--verbose adds peer details), or the replicas of one pin',
+    summary: 'show whether all data is replicated (--verbose adds peer details), or the state of one pin or folder',
     flags: [
       [
         '--preview <change>',
@@ -57,7 +57,10 @@ export const registerStatus: Register = (parent) =>
       }
 
       const pin = await peer.status(ref, { signal })
-      await output.result(pin, pinPage(pin, systemClock.nowMs()))
+      if (!pin.folder) return await output.result(pin, pinPage(pin, systemClock.nowMs()))
+
+      const { statusText } = await import('./folders.ts')
+      await output.result(pin, statusText(pin.folder))
     },
   })
 

@@ -10,6 +10,7 @@ import { advise } from '../../base/suggestions.ts'
 import { Turns } from '../../base/turns.ts'
 import { requireName } from '../../content/records/names.ts'
 import { acceptPartial, type Concluded, joinReads, mapRead, requireConclusive } from '../../core/inconclusive.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Conversions } from '../conversion/conversions.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
@@ -25,18 +26,27 @@ import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
 import { FolderRouter, isDefined } from './router.ts'
 import type { EndOptions } from './trash.ts'
 import type { Unopened } from './unopened.ts'
+import { Words, type WordsDeps } from './words.ts'
 
 export class AllFolders implements AsyncDisposable {
   readonly plain: Folders
   readonly private: PrivateFolders
   readonly conversions: Conversions
+  readonly words: Words
   /** The records of the plain folders. */
   readonly #records: FolderRecords
   readonly #router: FolderRouter
   /** Serializes sharing and opening, so that two folders cannot take the same name or directory. */
   readonly #opening = new Turns()
 
-  constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders, conversions: Conversions) {
+  constructor(
+    plain: Folders,
+    records: FolderRecords,
+    privateFolders: PrivateFolders,
+    conversions: Conversions,
+    wordsDeps: WordsDeps,
+  ) {
+    this.words = new Words(wordsDeps, this)
     this.conversions = conversions
     this.#records = records
     this.plain = plain
@@ -146,6 +156,7 @@ export class AllFolders implements AsyncDisposable {
       return mapRead(joinReads(lists), (all) => all.sort((a, b) => b.atMs - a.atMs))
     },
     restore: async (ended: Ended, options) => {
+      await this.words.requireFreeForFolder(ended.name, { ...options, isPrivate: isPrivateId(ended.ids[0]!) })
       await this.#router.setWithId(ended.ids[0]!).ended.restore(ended, options)
     },
   }
@@ -189,7 +200,7 @@ export class AllFolders implements AsyncDisposable {
     return this.#records.requireMajority(name, options)
   }
 
-  /** Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  /** Throws FOLDER_EXISTS, NAME_TAKEN and ROLE_REFUSED. */
   share(request: ShareOptions): Promise<OpenFolder> {
     return this.#opening.run(async () => {
       await this.#requireNew(request, { isPrivate: false })
@@ -282,6 +293,8 @@ export class AllFolders implements AsyncDisposable {
         'FOLDER_EXISTS',
         advise`the folder '${name}' exists already; choose another name with ${option('name')}`,
       )
+
+    await this.words.requireFreeForFolder(name, { isPrivate, signal: request.signal })
 
     // Plain folders are checked against each other by `Folders`, whose errors give better advice.
     for (const open of this.all()) {

@@ -12,7 +12,7 @@ import { isWithdrawn } from './withdrawn.ts'
 export const namesFolder = (definition: Definition | undefined): definition is Definition => Boolean(definition?.ids[0])
 
 interface FreeNameDeps {
-  deps: Pick<FoldersDeps, 'records' | 'table'>
+  deps: Pick<FoldersDeps, 'records' | 'table' | 'isName'>
   folders: { get(name: string): OpenFolder | undefined }
 }
 
@@ -29,7 +29,8 @@ export async function freeName(
     const isOwn = taken?.ids.includes(id)
     const isUsedHere = isWithdrawn(deps.table, candidate) || folders.get(candidate) !== undefined
     const isFree = !namesFolder(taken) && !isUsedHere
-    if (isOwn || isFree) return candidate
+    if (isOwn) return candidate
+    if (isFree && !(await deps.isName?.(candidate, options))) return candidate
   }
 }
 

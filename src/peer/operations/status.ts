@@ -72,7 +72,8 @@ async function onlineStatus(
   const problems = await monitor.list(options)
   const notChangedOver = online.rotations?.awaited() ?? []
   const memberNotices = [...olderMemberNotices(online), ...changeoverNotices(online, notChangedOver)]
-  const notices = [...monitor.notices(), ...memberNotices].map(sentenceOfTrouble)
+  const clashes = (await online.folders?.words.clashes(options)) ?? []
+  const notices = [...monitor.notices(), ...memberNotices, ...clashes].map(sentenceOfTrouble)
   notices.push(...stoppedNotes(online.folders?.all() ?? []))
 
   const { verdictFields, troubles } = verdictOf(online, safetyFacts, problems)
@@ -130,16 +131,18 @@ function membershipOf({ host, components }: Online): string {
   return missingAdmission(components)?.what ?? components.members.status()
 }
 
-function changeoverNotices({ components, machines }: Online, awaited: readonly PeerId[]): Trouble[] {
+function changeoverNotices({ components, machines, rotations }: Online, awaited: readonly PeerId[]): Trouble[] {
   if (awaited.length === 0) return []
 
   const isHub = (peer: PeerId): boolean => components.ledger.standingOf(peer) === undefined
   const names = awaited.map((peer) => (isHub(peer) ? `the hub ${peer}` : (machines.names.get(peer) ?? peer)))
   const hubAdvice = awaited.some(isHub) ? `; if a hub is online and stays listed, ${inviteAdvice.renewHub}` : ''
+  const promise =
+    inviteAdvice.returnDependsOn(rotations?.doubtfulHubs() ?? []) ?? 'a machine gets it whenever it returns'
   return [
     {
       what: `not seen with the cluster's new secret yet: ${names.join(', ')}`,
-      mend: `a machine gets it whenever it returns${hubAdvice}`,
+      mend: promise + hubAdvice,
     },
   ]
 }

@@ -201,3 +201,18 @@ for (const profile of ['unixfs-v1-2025', 'unixfs-v0-2015'])
     }
     assert.ok(Math.max(...reads.slice(1)) < 80, `${reads}`)
   })
+
+test('a folder is not edited by CID, and its status is that of the folder', async () => {
+  await using peer = await temporary()
+  await peer.folders.create('notes')
+  await peer.folders.put('notes', 'days/monday', 'to do')
+
+  for (const ref of ['notes', 'notes/days']) {
+    await assert.rejects(peer.dir.edit(ref, [{ makeDirectory: 'x' }]), {
+      code: 'REQUEST_INVALID',
+      message: /unchanged/,
+    })
+    assert.partialDeepStrictEqual(await peer.status(ref), { folder: { name: 'notes', files: 1 } })
+  }
+  assert.deepEqual(await pinsOf(peer), [])
+})

@@ -26,7 +26,7 @@ const methods = listOperations(libraryOperations).map(({ name, operation }) => (
 const block = rawBlock('a block')
 const large = 'x'.repeat(1_100_000)
 
-/** A peer on which `x` is a name, a folder and a file in it, so that most calls with that argument do real work. */
+/** A peer on which `x` is a folder and a file in it, and `named` a name, so that most calls do real work. */
 async function furnished(t) {
   // The service would be installed on the machine that runs this test.
   for (const method of ['need', 'install', 'remove'])
@@ -36,7 +36,7 @@ async function furnished(t) {
   const peer = await createPeer(settings)
   t.after(() => peer.close().then(() => rmSync(directory, { recursive: true })))
   const { cid } = await peer.add(Buffer.from(large))
-  await peer.names.set('x', cid)
+  await peer.names.set('named', cid)
   await peer.folders.create('x')
   await peer.folders.put('x', 'x', large)
   await peer.blockstore.put(block.cid, block.bytes)
@@ -51,9 +51,10 @@ async function furnished(t) {
   const argumentsFor = ({ title, positional, options }, more = {}) => {
     if (title === 'ipns.watch') return [peerId, more]
 
+    const sampleFor = (field) => (title.startsWith('names.') && sample(field) === 'x' ? 'named' : sample(field))
     const needed = Object.entries(options).filter(isNeeded)
     return [
-      ...Object.entries(positional.fields).map((field) => (isNeeded(field) ? sample(field) : undefined)),
+      ...Object.entries(positional.fields).map((field) => (isNeeded(field) ? sampleFor(field) : undefined)),
       { ...Object.fromEntries(needed.map((field) => [field[0], sample(field)])), ...more },
     ]
   }

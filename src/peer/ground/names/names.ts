@@ -42,6 +42,8 @@ export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   publishWithKey(key: string, ref: string, options: PublishOptions): Promise<Publication & { name: PeerId }>
   /** Applies takedowns to a name's next value. */
   beforePublish(name: PeerId, value: string, options: { signal: AbortSignal }): Promise<void>
+  /** Undefined on a peer that has no folders. */
+  words: () => AllFolders['words'] | undefined
   /** True if the peer runs in the open network. */
   isOpen: () => boolean
   /** Throws NO_PEER while the peer is offline. */
@@ -63,6 +65,7 @@ function ipnsMethods({
   beforePublish,
   needOnline,
   isOpen,
+  words,
 }: NamesDeps): Pick<PeerNames, IpnsMethod> {
   return {
     publish: (ref, { key = 'self', lifetimeMs, ttlMs, ...options } = {}) =>
@@ -75,7 +78,9 @@ function ipnsMethods({
           return { ...ipnsInfo(name, record), servers, network: 'open' }
         }
 
-        const value = await publishable(ref, resolversOf(components), members.self, { signal })
+        // This takes no folder, but must not choose the name for a word that is both.
+        const unixfsRoot = async (word: string) => void (await words()?.requireOneMeaning(word, { signal }))
+        const value = await publishable(ref, resolversOf(components, { unixfsRoot }), members.self, { signal })
         if (components.isAlone) await beforePublish(members.self, value, { signal })
         const { record, servers } = await ipns.publish(value, { lifetimeMs, ttlMs, signal })
         await shareOwnValue(components, { signal })
@@ -102,6 +107,7 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
     set: (name, value, options = {}) =>
       operations.run(options, async (signal) => {
         const { names, records, roots, isAlone } = requireRecords(needOnline())
+        await deps.words()?.requireFreeForName(name, { ...options, signal })
         if (options.pin) return await deps.setPinned(name, value, { ...definedOnly(options), signal })
 
         const pinOption = pinOnlyOptions.find((key) => options[key] !== undefined)

@@ -32,7 +32,17 @@ export class FolderLookup {
     return this.#found?.space
   }
 
-  resolvers(
+  resolvers(online: Online, limits: Pick<ResolveOptions, 'offline' | 'reachesFolder'>): NameResolvers {
+    const asked = { offline: limits.offline, isByKey: !this.#allFolders }
+
+    return {
+      ...this.#resolversByKind(online, limits),
+      requireOneMeaning: async (word, { signal }) =>
+        await online.folders?.words.requireOneMeaning(word, { ...asked, signal }),
+    }
+  }
+
+  #resolversByKind(
     online: Online,
     { offline, reachesFolder }: Pick<ResolveOptions, 'offline' | 'reachesFolder'>,
   ): NameResolvers {

@@ -23,13 +23,20 @@ export interface ClusterResolvers {
   names: { get(...given: Parameters<Names['get']>): Promise<{ value: string | null }> }
   /** The root of a folder's current content. `path` is what the caller will read below it. */
   folder?: (name: string, options: Abortable & { path: readonly string[] }) => Promise<CID | undefined>
+  /** Throws if the word is both a folder and a name. Without it, the folder is meant. */
+  requireOneMeaning?: ((word: string, options: Abortable) => Promise<void>) | undefined
   /** The pins that have this label. */
   pinsLabeled?: (label: string, options: Abortable) => Promise<Concluded<Pick<PinInfo, 'cid' | 'since'>[]>>
   /** True for a root that is stored here. It is read even if silent members may have a better match for the REF. */
   isHere?: (root: CID) => boolean
 }
 
-type Match = Ref & { doubt?: Error }
+export interface Match extends Ref {
+  /** Set if silent members may have a folder, name or pin that takes precedence. */
+  doubt?: Error
+  /** The name or ID of the folder that the REF begins with. */
+  folder?: string
+}
 
 /** Resolves the value of a name that is itself an IPNS name. */
 type FollowIpns = (target: string) => Promise<Ref>
@@ -37,7 +44,7 @@ type FollowIpns = (target: string) => Promise<Ref>
 /** Runs a search, which adds its doubts to the list. If there are any, only a root that is stored here is accepted. */
 async function searchWithDoubts(
   resolvers: ClusterResolvers | undefined,
-  search: (doubts: Error[]) => Promise<Ref | undefined>,
+  search: (doubts: Error[]) => Promise<Match | undefined>,
 ): Promise<Match | undefined> {
   const doubts: Error[] = []
   const found = await search(doubts)
@@ -89,7 +96,7 @@ class PrefixSearch {
   }
 
   /** Tries each prefix from the longest to the shortest, first as a folder and then as a name. Pin labels come last. */
-  async longestMatch(text: string): Promise<Ref | undefined> {
+  async longestMatch(text: string): Promise<Match | undefined> {
     const parts = text.split('/')
 
     for (let length = parts.length; length > 0; length--) {
@@ -98,8 +105,8 @@ class PrefixSearch {
       // The name of the file tree begins with a slash.
       if (name === '') break
 
-      const folder = await this.#resolvers.folder?.(name, { ...this.#options, path }).catch(this.#noteDoubt)
-      if (folder) return { root: folder, path }
+      const root = await this.#readFolder(name, path).catch(this.#noteDoubt)
+      if (root) return { root, path, folder: name }
 
       const value = (await this.#readName(name))?.value ?? null
       if (value === null) continue
@@ -112,6 +119,19 @@ class PrefixSearch {
 
     if (this.#quorumError) throw this.#quorumError
     return await resolvePinLabel(text, this.#resolvers, this.#doubts, this.#options)
+  }
+
+  async #readFolder(name: string, path: readonly string[]): Promise<CID | undefined> {
+    const requireOneMeaning = async () => await this.#resolvers.requireOneMeaning?.(name, this.#options)
+
+    // Even if the folder cannot be read, the user may have meant a name.
+    const root = await this.#resolvers.folder?.(name, { ...this.#options, path }).catch(async (error: unknown) => {
+      if (!(error instanceof ExistenceUnknown)) await requireOneMeaning()
+      throw error
+    })
+    if (root) await requireOneMeaning()
+
+    return root
   }
 
   /** Reads a name. Undefined if it is in doubt whether the name exists. */

@@ -14,20 +14,18 @@ import { formatIpnsName, parseIpnsRef } from '../../../core/ipns-name.ts'
 import type { SignedName } from '../../../core/ipns-record.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { formatRef, parseRef, type Ref } from '../../../core/ref.ts'
+import { formatRef, onlyNamePrefix, parseRef, type Ref, withoutNamePrefix } from '../../../core/ref.ts'
 import type { Ipns } from '../../../network/routing/ipns.ts'
 import { throughDnslink } from '../../home/dnslinks.ts'
 import { NodeError } from '../../home/errors.ts'
-import { type ClusterResolvers, findByPrefix, findPin } from './named-refs.ts'
+import { type ClusterResolvers, findByPrefix, findPin, type Match } from './named-refs.ts'
 
 /** A resolver for each kind of name. */
 export interface NameResolvers extends ClusterResolvers {
   ipns: Pick<Ipns, 'resolve'>
 }
 
-export interface MatchedRef extends Ref {
-  /** Set if silent members may have a folder, name or pin that takes precedence. */
-  doubt?: Error
+export interface MatchedRef extends Match {
   /** The IPNS names that the REF has led through. */
   ipnsNames?: SignedName[]
 }
@@ -49,6 +47,8 @@ export async function resolveRef(
       'REF_INVALID',
       advise`'${text}' is a path on the disk, which this command cannot take; '${commands.add()}' gives it a CID, and a folder, name or pin is written without './'`,
     )
+
+  if (text.startsWith(onlyNamePrefix)) return await resolveOnlyName(text, resolvers, options)
 
   const normalized = normalizeRef(text)
   if (normalized !== text && resolvers && isName(text)) {
@@ -106,6 +106,19 @@ export function ipnsValueOf(ref: string, self: PeerId): string | undefined {
 
   if (ipns.peer === self) throw new NodeError('REQUEST_INVALID', 'a name cannot point at itself')
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
+}
+
+/** Skips folders and labels. */
+async function resolveOnlyName(text: string, resolvers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
+  if (!resolvers)
+    throw new NodeError('NO_PEER', advise`names need a running peer: start one with '${commands.start()}'`)
+
+  const { folder: _folder, pinsLabeled: _pinsLabeled, ...onlyNames } = resolvers
+  const rest = withoutNamePrefix(text).replace(/\/+$/, '')
+  const match = isName(rest) ? await findNamed(rest, onlyNames, options) : undefined
+  if (match) return match
+
+  throw new NodeError('REF_NOT_FOUND', advise`'${rest}' is not a name; '${commands.nameLs()}' lists the names`)
 }
 
 async function resolveCidOrName(text: string, resolvers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
@@ -166,7 +179,7 @@ function findNamed(text: string, resolvers: NameResolvers, options: Abortable): 
 
 /** For the lookup of what is probably a mistyped CID: ignores its failure, unless that failure may hide a match. */
 function ignoreUnlessMatchMayExist(error: unknown): undefined {
-  if (isUnanswered(error) || codeOf(error) === 'FOLDER_INCOMPLETE') throw error
+  if (isUnanswered(error) || ['FOLDER_INCOMPLETE', 'REF_AMBIGUOUS'].includes(codeOf(error) ?? '')) throw error
   return undefined
 }
 

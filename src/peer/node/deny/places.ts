@@ -1,7 +1,9 @@
 // A *place* is a path below a folder, a name or a pin's label. Its content changes, so the rule for a directory there
 // names the place, besides the CIDs that it has now. Pure.
+
 import { parseCid } from '../../../core/cid.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
+import { withoutNamePrefix } from '../../../core/ref.ts'
 import { type ContentPath, type PathRoot, rootOfName } from './roots.ts'
 
 export interface Place {
@@ -42,7 +44,7 @@ export function placeOnDisk(path: string): Place {
 
 /** Undefined for a CID or an IPNS name. Without a `source`, the REF's first name is taken for it. */
 export function placeOf({ ref, source }: GivenRef): Place | undefined {
-  const text = normalizeRef(ref)
+  const text = withoutNamePrefix(normalizeRef(ref))
   const names = text.split('/')
   if (!source && (/^(\/ip[fn]s\/|ip[fn]s:\/\/)/.test(text) || parseCid(names[0]))) return undefined
 

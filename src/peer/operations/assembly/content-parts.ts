@@ -54,6 +54,7 @@ export function assembleContent({ ports, state, operations, activities }: PeerBa
     publishWithKey: (key, ref, options) => keys.publish(key, ref, options),
     beforePublish,
     isOpen,
+    words: () => needOnline().folders?.words,
     follow,
     needOnline: () => needOnline().components,
     clock,

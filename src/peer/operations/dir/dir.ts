@@ -1,8 +1,10 @@
 // `dir edit` and `dir put`: change a directory by its CID, and pin the result. The original blocks stay as they are,
 // so a failed edit changes nothing. changes.ts validates the request, and edit-run.ts builds the new tree.
+
 import type { DirEdited, DirEditOptions, DirPutOptions, RequestedChange } from '../../../api/dir.ts'
 import type { NameInfo } from '../../../api/names.ts'
 import { isName } from '../../../content/records/names.ts'
+import { withoutNamePrefix } from '../../../core/ref.ts'
 import { counted } from '../../../core/units.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import { streamNote, withNote } from '../../ground/pins/pin-notes.ts'
@@ -78,7 +80,7 @@ export class Dir {
     if (name === undefined) return undefined
 
     const { names } = requireRecords(this.#deps.needOnline().components)
-    const edited = ref.normalize('NFC').replace(/\/+$/, '')
+    const edited = withoutNamePrefix(ref).normalize('NFC').replace(/\/+$/, '')
     const named = name.normalize('NFC')
     if (edited === named) return await names.current(name, { ifVersion, signal })
     if (!edited.startsWith(`${named}/`)) return undefined

@@ -11,7 +11,7 @@ import { type Profile, profileNamed, unixfsV0, unixfsV1 } from '../../../content
 import type { Store } from '../../../content/store/open.ts'
 import { type Block, isPrivateBlock } from '../../../core/block.ts'
 import type { BlockReader, BlockWriter, Lease } from '../../../core/ports.ts'
-import type { Ref } from '../../../core/ref.ts'
+import { formatRef, type Ref } from '../../../core/ref.ts'
 import { addLocalPath } from '../../ground/local-paths/added-path.ts'
 import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import { vouchForRef } from '../../ground/pins/withheld-blocks.ts'
@@ -55,6 +55,12 @@ export class EditRun implements AsyncDisposable {
     const { signal, deployment } = this.#options
 
     const resolved = await this.#resolve(ref)
+    if (resolved.folder !== undefined)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `'${ref}' belongs to a folder, which an edit by CID would leave unchanged; use the folder's own operations (folder put, mkdir, mv and delete), or edit a copy as ${formatRef(resolved)}`,
+      )
+
     await using content = this.#contentAt(resolved)
     const reader = this.#readerOf(content)
     const { block: original } = await resolvePath(reader, resolved, { signal })

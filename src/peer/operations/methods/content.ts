@@ -104,6 +104,10 @@ function addSource(deps: AddDeps, source: Source, options: AddOptions): Promise<
     if (typeof source === 'string')
       await requireNoMount({ store, environment }, source, 'add a copy that is outside it')
 
+    // A name that will be refused must leave no pin behind.
+    if (options.expiresWith !== undefined)
+      await state.online()?.folders?.words.requireFreeForName(options.expiresWith, { ...options, signal })
+
     const config = state.config()
     const profile = options.profile ?? config.profile
     const collect = () => collectGarbage({ store, environment, thumbnails }, { signal })

@@ -1,12 +1,18 @@
 // A peer's `status`, which reports on the whole peer, on one pin, or on what a change of the cluster would do.
+
 import type { CID } from 'multiformats/cid'
-import type { PreviewOptions, Status } from '../../../api/peer.ts'
-import type { PinInfo, PreviewInfo } from '../../../api/pins.ts'
+import type { FolderInfo } from '../../../api/folders.ts'
+import type { PreviewOptions, RefStatus, Status } from '../../../api/peer.ts'
+import type { PreviewInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { parseCid } from '../../../core/cid.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
+import { unpinnedInfo } from '../../ground/pins/pin-info.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { rootOf } from '../../ground/reading/content.ts'
+import { refuseSecrets } from '../../ground/reading/read-rules.ts'
+import type { KeyOptions } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import { requireMember } from '../../node/membership.ts'
@@ -30,13 +36,14 @@ type Deps = Pick<
   | 'page'
   | 'startedMs'
   | 'publishing'
+  | 'folders'
 >
 
 export interface StatusMethod {
   (): Promise<Status>
-  (ref: string, options?: Abortable): Promise<PinInfo>
+  (ref: string, options?: Abortable): Promise<RefStatus>
   (options: PreviewOptions): Promise<PreviewInfo>
-  (ref: string | undefined, options?: Abortable): Promise<Status | PinInfo>
+  (ref: string | undefined, options?: Abortable): Promise<Status | RefStatus>
   (options: Abortable): Promise<Status>
 }
 
@@ -50,7 +57,7 @@ export function statusMethod(deps: Deps): StatusMethod {
       throw new NodeError('REQUEST_INVALID', 'a preview covers all pins, and cannot be limited to one')
 
     if (preview !== undefined) return await statusAfterChange(deps, preview, options)
-    if (ref !== undefined) return await statusOfPin(deps, ref, options)
+    if (ref !== undefined) return await statusOfRef(deps, ref, options)
     return await statusOfPeer(deps, options)
   }
 
@@ -69,7 +76,39 @@ function statusOfPeer(deps: Deps, options: Abortable): Promise<Status> {
   })
 }
 
-function statusOfPin(deps: Deps, ref: string, options: Abortable): Promise<PinInfo> {
+/** An access key sees only pins, because a folder's status has this machine's paths. */
+function statusOfRef(deps: Deps, ref: string, options: Abortable & KeyOptions): Promise<RefStatus> {
+  return deps.operations.run(options, async (signal) => {
+    const words = options.isByKey || parseCid(ref) ? undefined : deps.state.online()?.folders?.words
+    const word = ref.replace(/\/+$/, '')
+    refuseSecrets(ref)
+
+    // This needs none of the folder's content, which may be empty, private or still being scanned.
+    if ((await words?.folderIdOf(word, { signal })) === undefined)
+      return await statusOfPin(deps, ref, { ...options, signal })
+
+    await words?.requireOneMeaning(word, { signal })
+    return await statusOfFolder(deps, word, signal)
+  })
+}
+
+const pinStates = {
+  safe: 'held',
+  copying: 'copying',
+  waiting: 'waiting',
+  unavailable: 'waiting',
+  unknown: 'waiting',
+} as const
+
+async function statusOfFolder({ folders }: Deps, name: string, signal: AbortSignal): Promise<RefStatus> {
+  const [folder] = (await Array.fromAsync(folders.status(name, { signal }))) as [FolderInfo]
+  const { state = 'unknown', wanted = 0, copies = 0, holders = [], why } = folder.replication ?? {}
+
+  const replicas = { copies: wanted, held: copies, holders, state: pinStates[state], ...(why && { why }) }
+  return { ...unpinnedInfo(folder.cid ?? ''), ...replicas, label: folder.name, size: folder.size, folder }
+}
+
+function statusOfPin(deps: Deps, ref: string, options: Abortable & KeyOptions): Promise<RefStatus> {
   const { state, reading } = deps
   const pinning = state.pinning()
 
@@ -88,6 +127,9 @@ function statusOfPin(deps: Deps, ref: string, options: Abortable): Promise<PinIn
 
     if (status.status === 'fulfilled')
       return { ...status.value, ...(state.online() && { announced: announced === true }) }
+
+    const isOnlyInFolder = codeOf(status.reason) === 'NOT_PINNED' && announced === undefined && !options.isByKey
+    if (isOnlyInFolder && resolved.folder !== undefined) return await statusOfFolder(deps, resolved.folder, signal)
     if (announced === undefined || codeOf(status.reason) !== 'NOT_PINNED') throw status.reason
 
     // A bare CID stays an error, by which programs learn that they have to pin it.

@@ -11,7 +11,7 @@ import { profileNamed } from '../../../content/files/unixfs/profiles.ts'
 import { isWithin } from '../../../content/files/write/names.ts'
 import { isPrivateBlock } from '../../../core/block.ts'
 import { quoted } from '../../../core/input/text.ts'
-import { formatRef, type Ref } from '../../../core/ref.ts'
+import { formatRef, type Ref, withoutNamePrefix } from '../../../core/ref.ts'
 import { markOf } from '../../../folders/map/item-marks.ts'
 import type { Reading, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -78,7 +78,10 @@ export async function targetsOfRef(
   const given = { ref, source: noting.source() }
   const paths = pathsOfRef(given)
   for (const { root, ...earlier } of paths.length > 0 ? search.givenOut : []) {
-    const origin = pathsOfRef({ ...earlier, source: earlier.source ?? sourceIn(deps, earlier.ref, given) })
+    const origin = pathsOfRef({
+      ...earlier,
+      source: earlier.source ?? sourceIn(deps, withoutNamePrefix(earlier.ref), given),
+    })
     const path = namesBetween(paths, origin) ? [] : namesBetween(origin, paths)
     if (path) targets.push(...(await earlierTargets(deps, { root, path }, signal)))
   }

@@ -44,7 +44,7 @@ export interface ArgumentOptions extends Abortable {
 
 /** Text that the user has spelled as a path: `/a`, `./a`, `../a`, `.` or `..`. */
 const spelledAsPath = /^(\.{1,2}([\\/]|$)|[\\/])/
-const contentPath = /^\/ip[fn]s\//
+const contentPath = /^\/(ip[fn]s|name)\//
 /** Marks an argument as a REF, whatever the working directory has. */
 export const refPrefix = 'ref:'
 
@@ -69,7 +69,10 @@ export async function meaningOf(deps: ArgumentDeps, given: string, options: Argu
 
   // The usual case: a folder's name, typed in the directory above the folder.
   const isSameRef = local.kind === 'ref' && local.ref === given.replace(/\/+$/, '').normalize('NFC')
-  return isSameRef ? local : await chooseMeaning(deps, given, local, options)
+  if (!isSameRef) return await chooseMeaning(deps, given, local, options)
+
+  if (local.folder !== undefined) await deps.folders()?.words.requireOneMeaning(local.folder, options)
+  return local
 }
 
 /** Such a path is never tried as a REF. */

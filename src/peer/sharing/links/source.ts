@@ -52,7 +52,7 @@ export class SourceLookup {
   }
 
   /** Wraps the resolvers of REFs, so that they find only this link's source. */
-  readonly restrict = ({ folder, names, ipns, pinsLabeled }: NameResolvers): NameResolvers => {
+  readonly restrict = ({ folder, names, ipns, pinsLabeled, requireOneMeaning }: NameResolvers): NameResolvers => {
     const restricted: NameResolvers = {
       ipns,
       folder: async (name, options) => {
@@ -63,8 +63,9 @@ export class SourceLookup {
     }
 
     // Only a new link may look up a pin, because a link to a pin is fixed to its CID when it is created.
-    const isNewLink = !this.#link
-    return pinsLabeled && isNewLink ? { ...restricted, pinsLabeled } : restricted
+    // A stored link keeps its source even if that word has got a second meaning.
+    if (this.#link) return restricted
+    return { ...restricted, requireOneMeaning, ...(pinsLabeled && { pinsLabeled }) }
   }
 
   /**

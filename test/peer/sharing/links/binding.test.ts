@@ -189,3 +189,43 @@ test('a download through a link ends when its folder is removed, but not when it
   await step(peer.folders.set('converted', { private: true, yes: true }))
   assert.deepEqual(ended, ['removed', 'removed'])
 })
+
+for (const isPrivate of [false, true])
+  test(`a word is not made both a folder and a name (private: ${isPrivate})`, async (t) => {
+    const { peer, other, step, folder, name } = await started(t)
+    const refused = (promise) => assert.rejects(step(promise), { code: 'NAME_TAKEN' })
+    await folder('docs', 'minutes', { private: isPrivate })
+    await name('news', 'first')
+
+    const at = isPrivate ? peer : other.peer
+    await refused(at.names.set('docs', 'text'))
+    await refused(at.dag.put(bytesOf('{}'), { name: 'docs' }))
+    await refused(at.add(bytesOf('release'), { expiresWith: 'docs' }))
+    await refused(peer.folders.create('news', { private: isPrivate, yes: true }))
+
+    await step(peer.folders.remove('docs', { yes: true }))
+    await name('docs', 'second')
+    await refused(peer.pinRestore('docs'))
+  })
+
+test('a word that has become both is refused with a spelling for each, and links keep their targets', async (t) => {
+  const { peer, step, folder, name, link } = await started(t)
+  const read = (ref) => step(Array.fromAsync(peer.cat(ref), (piece) => Buffer.from(piece)).then((all) => all.join('')))
+  await folder('docs', 'minutes')
+  const toFolder = await link('docs/file')
+
+  // As if it was set during a partition.
+  await step(peer.rpc.deps.needOnline().components.names.set('docs', 'text'))
+  await name('docs', 'release')
+
+  const error = await read('docs/file').catch((error) => error)
+  assert.equal(error.code, 'REF_AMBIGUOUS')
+  for (const call of [() => peer.links.create('docs'), () => peer.status('docs'), () => peer.names.publish('docs')])
+    await assert.rejects(step(call()), { code: 'REF_AMBIGUOUS' })
+  assert.match((await step(peer.status())).notices.join(), /'docs' is both a folder and a name/)
+
+  const [, folderRef, nameRef] = /write (\S+) for the folder, or (\S+) for the name/.exec(error.message)
+  assert.deepEqual([await read(`${folderRef}/file`), await read(nameRef)], ['minutes', 'release'])
+  const toName = await link(nameRef)
+  assert.deepEqual([await toFolder(), await toName()], ['minutes', 'release'])
+})

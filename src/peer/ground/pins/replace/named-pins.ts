@@ -126,6 +126,7 @@ export class NamedPins {
   async set(name: string, { root, value }: { root: CID; value: string }, options: WriteOptions): Promise<Named> {
     const { names } = requireRecords(this.#deps.needOnline().components)
     const { ifVersion, signal } = options
+    await this.#deps.needOnline().folders?.words.requireFreeForName(name, options)
     await this.#deps.pinning().beforeNaming?.(name, value, { signal })
 
     for (let attempt = 1; ; attempt++) {
