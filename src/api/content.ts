@@ -168,6 +168,7 @@ export type Selection = TypeOf<typeof selection>
 
 type Bytes = AsyncIterable<Uint8Array>
 
+const defaultLabel = optional(text('without `label`: a label that is used only if the pin has none yet'))
 const uploadedName = optional(
   text("the directory's own name, by which shared folders and potluck's home directory are recognized"),
 )
@@ -187,6 +188,7 @@ export const contentOperations = {
     body: 'path',
     options: {
       ...pinning,
+      defaultLabel,
       expiresWith: optional(text('a name that will point to the content, and for which its expiry is not to wait')),
       reference: optional(flag('reference the files in place instead of copying them')),
       profile: optional(text('unixfs-v1-2025 or unixfs-v0-2015; default: the `profile` setting')),
@@ -206,7 +208,7 @@ export const contentOperations = {
     allows: 'write',
     positional: packedFiles,
     body: 'files',
-    options: { name: uploadedName, label: pinning.label },
+    options: { name: uploadedName, label: pinning.label, defaultLabel },
     result: addResult,
   }),
   addFilesPreview: operation({
@@ -228,6 +230,7 @@ export const contentOperations = {
         path('output path; the library defaults to the last segment of the REF, in the working directory'),
       ),
       overwrite: optional(flag('replace existing files whose content differs; otherwise they cause an error')),
+      exclusive: optional(flag('fail before writing if `output` has anything but a part of this content')),
       delete: optional(flag('delete unmodified files written by an earlier `get` that the source no longer has')),
       since: optional(cidText('the REF that the output directory has now; only what differs is written or deleted')),
       preserveMode: optional(flag('restore stored permissions; default: only for a ticket')),

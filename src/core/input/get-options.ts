@@ -4,11 +4,16 @@ import { advise, type Sentence } from '../../base/suggestions.ts'
 import { parseCid } from '../cid.ts'
 import { isForGuest } from './pasted-message.ts'
 
-type Given = Partial<Record<'pin' | 'reference' | 'follow' | 'password', unknown>>
+type Given = Partial<
+  Record<'pin' | 'reference' | 'follow' | 'password' | 'exclusive' | 'overwrite' | 'delete' | 'since', unknown>
+>
 
-/** Why `pin`, `reference` or `follow` cannot be used as given; undefined if they can. */
+/** Why the options cannot be used as given; undefined if they can. */
 export function optionConflictOf(ref: string, given: Given): Sentence | undefined {
   const { pin, reference, follow } = given
+  if (given.exclusive && (given.overwrite || given.delete || given.since))
+    return advise`${option('exclusive')} writes to a new path, so it cannot update or replace anything`
+
   if (reference && !pin) return advise`${option('reference')} needs ${option('pin')}`
   if (reference && follow)
     return advise`${option('reference')} needs files that do not change, so it cannot be combined with ${option('follow')}`

@@ -49,8 +49,8 @@ export async function add(deps: AddingDeps, source: Source, given: Options): Pro
   if (!isPinned) requireNoPinOptions(given)
   requireValidPinRequest(pinning, given)
 
-  const defaultLabel = typeof source === 'string' ? basename(source) : undefined
-  const options = { defaultLabel, ...withFetchLimit(given, 'reading') }
+  const fileName = typeof source === 'string' ? basename(source) : undefined
+  const options = { ...withFetchLimit(given, 'reading'), defaultLabel: given.defaultLabel ?? fileName }
 
   // `pins` is set only if enough other members are online to take the content while it is read.
   const mayStream = given.offload && !given.reference

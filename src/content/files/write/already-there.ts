@@ -70,6 +70,15 @@ export async function requireOverwritable(path: string, stats: Stats, { overwrit
     )
 }
 
+export function directoryBlocked(path: string, stats: Stats | undefined): FilesError {
+  const obstacle = stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'
+  const remedy = advise`if it is your own, move it away; if an earlier get wrote it, use ${option('delete')}`
+  return new FilesError(
+    'TARGET_EXISTS',
+    advise`cannot create the directory '${path}': ${obstacle} is in its place; ${remedy}`,
+  )
+}
+
 // Devices, pipes and sockets are never replaced, because programs all over the machine may depend on them. The same
 // applies to symbolic links into /proc or /dev, such as /dev/stdout.
 async function requireReplaceable(path: string, stats: Stats): Promise<void> {

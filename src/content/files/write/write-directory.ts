@@ -2,6 +2,7 @@
 // files of earlier runs.
 import { keepFirstError } from '../../../base/failures.ts'
 import type { Tree } from '../read/diff.ts'
+import { requireNoClash } from './clashes.ts'
 import { type Cleared, clearEarlier, clearEntry } from './earlier.ts'
 import { FolderModes } from './folder-modes.ts'
 import { Mirror, type MirrorDeps } from './mirror.ts'
@@ -14,10 +15,16 @@ export async function writeDirectory(
   deps: MirrorDeps & Omit<WriteDeps, 'reader'>,
   { reader, root }: Tree,
   path: string,
-  options: WriteOptions & { delete?: boolean | undefined },
+  options: WriteOptions & { delete?: boolean | undefined; exclusive?: boolean | undefined },
 ): Promise<Written & Cleared> {
   const { delete: remove = false, signal } = options
   const mirror = await Mirror.at(deps, path)
+
+  // A run that is resumed would read all of its files twice.
+  const isResumed = mirror.last?.root.equals(root) === true && !mirror.last.isDone
+  const mayReplace = options.overwrite || remove
+  if (options.exclusive || !(isResumed || mayReplace)) await requireNoClash({ reader, root }, path, options)
+
   await mirror.recordRun({ root, since: undefined, isDone: false })
 
   await using modes = new FolderModes(mirror)

@@ -9,13 +9,11 @@
 
 import { dirname, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
-import { option } from '../../../advice/option.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { keepFirstError } from '../../../base/failures.ts'
 import type { Random } from '../../../base/random.ts'
 import { Slots } from '../../../base/slots.ts'
-import { advise } from '../../../base/suggestions.ts'
 import type { Block } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
@@ -38,7 +36,7 @@ import {
 } from '../system/disk.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
 import { type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
-import { hasContent, isOnDisk, placeLink, requireOverwritable } from './already-there.ts'
+import { directoryBlocked, hasContent, isOnDisk, placeLink, requireOverwritable } from './already-there.ts'
 import { type AttributeOptions, AttributeWriter, keptFile } from './attribute-writer.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
@@ -310,12 +308,7 @@ class TreeWriter implements AsyncDisposable {
     if (!stats && (await makeFolder(path))) return true
     if (this.#options.removeObstacle) throw new BlockedError(path)
 
-    const obstacle = stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'
-    const remedy = advise`if it is your own, move it away; if an earlier get wrote it, use ${option('delete')}`
-    throw new FilesError(
-      'TARGET_EXISTS',
-      advise`cannot create the directory '${path}': ${obstacle} is in its place; ${remedy}`,
-    )
+    throw directoryBlocked(path, stats)
   }
 
   /** What is at the path of an entry, once `removeObstacle` has dealt with anything of another type. */

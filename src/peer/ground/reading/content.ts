@@ -294,7 +294,7 @@ export async function writeContent(
   // Prefetch the directory structure, which is faster in one batch. File contents are written as they arrive.
   if (!before) await content.prefetch(target.cid, { signal, linksOf: linksBesidesPieces })
 
-  const path = resolve(await pathToWrite({ output, name, isFile: target.type === 'file' }))
+  const path = resolve(await pathToWrite({ output, name, isFile: target.type === 'file' && !options.exclusive }))
   await requirePlace?.(path)
 
   const after = { reader: content, root: target.cid }

@@ -22,6 +22,7 @@ import { exportCar } from '../../../content/files/read/car.ts'
 import { listDirectory } from '../../../content/files/read/list.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { requireNoEntries } from '../../../content/files/write/clashes.ts'
 import { optionConflictOf } from '../../../core/input/get-options.ts'
 import { isForGuest } from '../../../core/input/pasted-message.ts'
 import type { Passing } from '../../../core/ports.ts'
@@ -131,7 +132,7 @@ function addFiles(
     const added = await addSource(
       deps,
       { directory: upload.entries() },
-      { ...options, label: options.label ?? name, signal },
+      { ...options, defaultLabel: options.defaultLabel ?? name, signal },
     )
 
     const { hidden, ignored } = upload.selection
@@ -161,6 +162,8 @@ async function get(deps: Deps, ref: string, given: GetOptions): Promise<Got> {
   const conflict = optionConflictOf(ref, given)
   if (conflict) throw new NodeError('REQUEST_INVALID', conflict)
   if (since !== undefined) requireUpdate(ref, given)
+  // A follow moves aside what is in its way, instead of failing.
+  if (given.exclusive && given.follow && given.output !== undefined) await requireNoEntries(given.output)
 
   // A ticket gives access to a link of another person's potluck, and is fetched from there.
   if (isForGuest(ref, given)) return await tickets.get(ref, { ...given, requirePlace })

@@ -57,7 +57,7 @@ function SaveDialog({ opened, onClose }) {
   const save = async () => {
     if (/^\.{0,2}$|[/\\]/.test(name.trim())) throw new Error('type a name without slashes')
 
-    const args = { ...requestOf(opened, { follows }), output: `${directory}/${name.trim()}` }
+    const args = { ...requestOf(opened, { follows }), output: `${directory}/${name.trim()}`, exclusive: true }
     const options = { signal: controller.signal, onProgress: setProgress }
     /** @type {any} */
     const got = await follow('get', args, options)
@@ -73,7 +73,7 @@ function SaveDialog({ opened, onClose }) {
   return html`
     <${Dialog} title="Save on the machine that runs potluck" onClose=${onClose}>
       <${DirectoryPicker} onChange=${setDirectory} />
-      <${Field} label="Name" hint="Nothing that is there is replaced." value=${name} onChange=${setName} />
+      <${Field} label="Name" hint="Nothing else may have this name there." value=${name} onChange=${setName} />
       ${canFollow(opened) && html`<${Option} label="Follow it" hint="Its owner's later changes are written there too." checked=${follows} onChange=${setFollows} />`}
       ${progress?.unit === 'bytes' && html`<${Amount} progress=${progress} />`}
       <div class="buttons"><${Act} class="main" disabled=${!directory} run=${save}>Save here<//></div>

@@ -117,7 +117,7 @@ async function targetOf(
   const path = join(given, localNameOf(shown))
 
   let goesInside = options.output === undefined
-  if (!goesInside && (await lstat(given))?.isDirectory())
+  if (!goesInside && !options.exclusive && (await lstat(given))?.isDirectory())
     goesInside = !shown.isFolder || (await choosesInside(deps, { given, inside: path }, options))
   if (!goesInside) return { path: given, hasNameClash: false }
 
