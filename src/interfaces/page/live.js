@@ -63,6 +63,12 @@ export const useCan = () => useLive((live) => live.can)
  */
 export const useIsOpenPeer = () => useLive((live) => live.usable?.isOpen)
 
+/**
+ * Whether this peer is the hub of a cluster, and no member of it.
+ * @returns {boolean}
+ */
+export const useIsHub = () => useLive((live) => live.usable?.isHub)
+
 /** Whether the peer answers. An effect that depends on it can repeat what failed during an outage. */
 export const useIsConnected = () => useLive((live) => live.link === 'live')
 

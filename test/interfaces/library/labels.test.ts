@@ -4,6 +4,7 @@ import { mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { CID } from 'multiformats/cid'
 import { temporary } from './peers.ts'
 
 const open = { network: 'open', bootstrap: [] }
@@ -19,6 +20,7 @@ for (const [kind, settings] of Object.entries({ 'a member': {}, 'an open peer': 
     const draft = await peer.add(new Blob(['draft']), { label: 'draft' })
 
     await peer.add(file)
+    await peer.add(new Blob(['contract']), { defaultLabel: 'dropped.pdf' })
     await peer.names.set('team/latest', cid, { pin: true })
     await peer.pinAdd('team/latest')
     await peer.add(file, { replaces: draft.cid })
@@ -27,6 +29,18 @@ for (const [kind, settings] of Object.entries({ 'a member': {}, 'an open peer': 
     await assert.rejects(peer.add(file, { label: 'x'.repeat(256) }), /at most 255 characters/)
     await peer.pinAdd(cid, { label: 'signed' })
     assert.equal(await labelOf(peer, cid), 'signed')
+
+    const header = JSON.stringify({ path: 'a', size: 1 })
+    const files = Buffer.from(`${String.fromCharCode(header.length)}${header}a`)
+    const album = await peer.addFiles(files, { label: 'album' })
+    await peer.addFiles(files, { name: 'DCIM' })
+    for (const words of [CID.parse(album.cid).toV0().toString(), `${album.cid}/a`]) {
+      const { pins } = await peer.overview.content({ words })
+      assert.deepEqual(
+        pins.map(({ label }) => label),
+        ['album'],
+      )
+    }
   })
 }
 

@@ -10,9 +10,21 @@ import { splitByWeight } from '../../../src/interfaces/page/split.js'
 import { fileCid } from '../../../src/interfaces/page/upload/file-cid.js'
 import { reactionTo, uploadLimits } from '../../../src/interfaces/page/upload/policy.js'
 import { scriptedSha256 } from '../../../src/interfaces/page/upload/sha256.js'
+import { failureText } from '../../../src/interfaces/page/upload/summary.js'
 import { cidOf, MiB, noise, streamOf } from '../../peer/operations/files/content.ts'
 
 const options = { seed: 1, numRuns: 200 }
+
+test('each reason why uploads have failed is given with its own files', () => {
+  const failed = [
+    { upload: { path: '.DS_Store' }, code: 'NAME_INVALID', why: 'a name must not start with a dot' },
+    { upload: { path: 'video.mp4' }, code: 'LINK_FULL', why: 'it does not fit' },
+  ]
+  assert.equal(
+    failureText(failed, 'sent'),
+    'video.mp4 could not be sent. It does not fit. 1 file could not be sent. A name must not start with a dot.',
+  )
+})
 
 test('the scripted SHA-256 is that of Node.js', () => {
   for (const size of [...Array(200).keys(), MiB]) {

@@ -1,4 +1,5 @@
 // What the owner's page and a guest's say about a queue of uploads. Pure.
+import { groupBy } from '../group-by.js'
 import { counted, sentence, sizeText, spanText } from '../words.js'
 
 /** @typedef {import('./queue.js').UploadQueue} UploadQueue */
@@ -58,14 +59,29 @@ export const filesWere = ({ length }) => `${counted(length, 'file')} ${length ==
  */
 export const canRetry = (failed) => failed.some(({ code }) => code !== 'NAME_INVALID')
 
+/** Reasons can name their files, so there may be one for each. */
+const reasonsShownMax = 3
+
 /**
- * Gives the reason of the last failure.
+ * Gives each reason with its own files. Invalid names come last, since they are mostly those of a system's hidden files.
  * @param {UploadQueue['failed']} failed
  * @param {string} verb
  */
 export function failureText(failed, verb) {
-  const last = failed.at(-1)
-  if (!last) return ''
+  const reasonOf = (/** @type {typeof failed[number]} */ { code, why }) => (code === 'NAME_INVALID' ? code : why)
+  /** @type {(typeof failed)[]} */
+  const groups = [...groupBy(failed, reasonOf).values()]
+  groups.sort((a, b) => Number(canRetry(b)) - Number(canRetry(a)))
+
+  const texts = groups.slice(0, reasonsShownMax).map((group) => reasonText(group, verb))
+  const others = groups.slice(reasonsShownMax).flat()
+  if (others.length > 0) texts.push(`${counted(others.length, 'more file')} could not be ${verb}.`)
+  return texts.join(' ')
+}
+
+/** @type {(failed: UploadQueue['failed'], verb: string) => string} */
+function reasonText(failed, verb) {
+  const last = /** @type {typeof failed[number]} */ (failed.at(-1))
 
   // The message for an invalid name may quote the path already.
   const subject = failed.length === 1 && canRetry(failed) ? last.upload.path : counted(failed.length, 'file')

@@ -5,6 +5,7 @@ import type { PinInfo } from '../../../api/pins.ts'
 import { useFallback } from '../../../base/failures.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
 import { codecs } from '../../../core/block.ts'
+import { parseCid } from '../../../core/cid.ts'
 import { isUnanswered } from '../../../core/inconclusive.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
 import { parseRef } from '../../../core/ref.ts'
@@ -32,7 +33,7 @@ export async function contentPage(deps: OverviewDeps, pins: PinIndexKeeper, quer
 
   // These come first, so that a pin that finishes meanwhile is not missed.
   const unfinished = removed ? [] : await deps.backgroundPins()
-  const { found, isPartial } = await pins.get().search({ words: wordsOf(query.words), removed }, signal)
+  const { found, isPartial } = await pins.get().search({ ...soughtIn(query.words), removed }, signal)
 
   const start = last ? found.findLastIndex((pin) => byAge(pin, last) <= 0) + 1 : 0
   const shown = found.slice(start, start + most)
@@ -61,10 +62,12 @@ function positionOf(after: string): Pick<IndexedPin, 'atMs' | 'cid'> {
   return { atMs: Number(atMs), cid }
 }
 
-/** A pasted path or URL finds the pin of its CID. */
-function wordsOf(text: string): string {
+/** A pasted CID, path or URL finds the pin of its CID. */
+function soughtIn(text: string): { words: string; root: CID | undefined } {
   const words = text.trim()
-  return /^(?:\/ipfs\/|ipfs:\/\/)(\w+)/.exec(normalizeRef(words))?.[1] ?? words
+  const [, prefix, first = ''] = /^(\/ipfs\/|ipfs:\/\/)?(\w+)/.exec(normalizeRef(words)) ?? []
+
+  return { words: prefix ? first : words, root: parseCid(first) }
 }
 
 async function rowsOf(deps: OverviewDeps, pins: readonly IndexedPin[], signal: AbortSignal): Promise<ContentRow[]> {

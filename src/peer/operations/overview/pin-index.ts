@@ -1,9 +1,11 @@
 // The pins in the order of their creation, in memory. Records and roots are stored by CID, so the order takes a listing
 // of all of them. After that the index follows their changes, and lists again only when it may have missed one.
+import type { CID } from 'multiformats/cid'
 import { abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { handledElsewhere } from '../../../base/failures.ts'
 import type { Gap } from '../../../content/records/watchers.ts'
+import { otherVersionOf } from '../../../core/cid.ts'
 import { wordMatcher } from './search.ts'
 
 export interface IndexedPin {
@@ -63,9 +65,9 @@ export class PinIndex implements Disposable {
     })
   }
 
-  /** The pins, or with `removed` the trash, whose label or CID has all the words. */
+  /** The pins, or with `removed` the trash, whose label or CID has all the words, and the pin of `root`. */
   async search(
-    { words, removed }: { words: string; removed: boolean },
+    { words, root, removed }: { words: string; root?: CID | undefined; removed: boolean },
     signal: AbortSignal,
   ): Promise<{ found: readonly IndexedPin[]; isPartial: boolean }> {
     await abortable(this.#update(), signal)
@@ -74,8 +76,9 @@ export class PinIndex implements Disposable {
     const query = `${removed} ${words}`
     if (this.#lastSearch?.query !== query || this.#lastSearch.among !== this.#sorted) {
       const hasWords = wordMatcher(words)
+      const spellings = root ? [root.toString(), otherVersionOf(root)?.toString()] : []
       const isMatch = ({ cid, label = '', trash }: IndexedPin): boolean =>
-        removed === (trash !== undefined) && (words === '' || hasWords(`${label} ${cid}`))
+        removed === (trash !== undefined) && (words === '' || spellings.includes(cid) || hasWords(`${label} ${cid}`))
       this.#lastSearch = { query, among: this.#sorted, found: this.#sorted.filter(isMatch) }
     }
 

@@ -4,7 +4,7 @@ import { keepAwake } from '../../upload/awake.js'
 import { sendAddition } from './additions.js'
 
 /** @typedef {import('./additions.js').Addition} Addition */
-/** @typedef {Addition & { share: number, cid?: string, failure?: string | undefined }} Job */
+/** @typedef {Addition & { share: number, cid?: string, pinnedAs?: string | undefined, failure?: string | undefined }} Job */
 
 /** `chosen` waits for the user's confirmation. */
 let state = {
@@ -77,7 +77,7 @@ async function runJob(job, signal) {
   }
 
   try {
-    job.cid = (await sendAddition(job, { signal, onProgress })).cid
+    Object.assign(job, await sendAddition(job, { signal, onProgress }))
   } catch (error) {
     job.failure = /** @type {Error} */ (error).message
   }

@@ -1,7 +1,7 @@
 // Adding content: the buttons that choose files, the question before anything is stored, and the progress with the CIDs.
 import { html } from 'htm/preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { useIsOpenPeer } from '../../live.js'
+import { useIsHub, useIsOpenPeer } from '../../live.js'
 import { Copy } from '../../parts/copy.js'
 import { Dialog } from '../../parts/dialog.js'
 import { Field, Form, Option } from '../../parts/fields.js'
@@ -84,10 +84,6 @@ function AddDialog({ chosen }) {
   const confirm = () =>
     add((additions ?? []).map((addition) => (isWrapped ? { ...addition, label: label.trim() || 'files' } : addition)))
 
-  const audience = isOpenPeer
-    ? html`<p class="banner care">This will be public. Anyone can fetch it, and keep it even after you remove it.</p>`
-    : html`<p class="quiet">All members of your cluster can read it. It is not encrypted like a private folder.</p>`
-
   return html`
     <${Dialog} title=${title} onClose=${() => offer(undefined)}>
       <${Form}>
@@ -97,11 +93,22 @@ function AddDialog({ chosen }) {
         ${tops.size > 1 && html`<${Option} label="Put them into one directory" hint="Otherwise each gets a CID of its own." checked=${isWrapped} onChange=${setWrapped} />`}
         ${isWrapped && html`<${Field} label="Label" value=${label} onChange=${setLabel} />`}
         ${isPicked && html`<p class="quiet">A browser's picker skips empty directories. Dropping the directory here keeps them.</p>`}
-        ${audience}
+        <${Audience} />
         <div class="buttons"><button class="main" disabled=${!additions} onClick=${confirm}>${isOpenPeer ? 'Add and make public' : 'Add'}</button></div>
       <//>
     <//>
   `
+}
+
+function Audience() {
+  const isOpenPeer = useIsOpenPeer()
+  const isHub = useIsHub()
+
+  if (isOpenPeer)
+    return html`<p class="banner care">This will be public. Anyone can fetch it, and keep it even after you remove it.</p>`
+  if (isHub)
+    return html`<p class="banner care">It stays on this hub. The machines of your cluster cannot read it, and keep no copy.</p>`
+  return html`<p class="quiet">All members of your cluster can read it. It is not encrypted like a private folder.</p>`
 }
 
 /** @param {{ additions: Addition[] }} props */
@@ -138,7 +145,8 @@ export function AddProgress() {
 
   const total = sum(jobs, ({ bytes }) => bytes)
   const sent = sum(jobs, ({ bytes, share }) => bytes * share)
-  const outcome = added.length === 0 ? 'Nothing was added' : `${counted(added.length, 'item')} added`
+  const newCount = added.filter(({ pinnedAs }) => pinnedAs === undefined).length
+  const outcome = newCount === 0 ? 'Nothing was added' : `${counted(newCount, 'item')} added`
 
   return html`
     <section class="card form adding" aria-label="Adding">
@@ -156,8 +164,9 @@ export function AddProgress() {
 }
 
 /** @param {Job} job */
-const resultOf = ({ label, cid = '' }) => html`
+const resultOf = ({ label, cid = '', pinnedAs }) => html`
   <div><a href=${addressOfRef(cid)}>${label}</a><${Copy} text=${cid} what=${`CID of ${label}`} /></div>
+  ${pinnedAs !== undefined && html`<p class="quiet">Already pinned as “<bdi>${pinnedAs}</bdi>”.</p>`}
 `
 
 /** @param {Job} job */

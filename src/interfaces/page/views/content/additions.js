@@ -1,6 +1,6 @@
 // Turns chosen files into additions, each of which becomes one pin, and sends them.
 import { groupBy } from '../../group-by.js'
-import { upload } from '../../peer.js'
+import { ask, upload } from '../../peer.js'
 import { packed, without } from './packing.js'
 
 /** @typedef {{ path: string, file?: File | undefined }} Chosen An entry without a file is an empty directory. */
@@ -62,10 +62,19 @@ export async function directoryOf(label, chosen) {
 }
 
 /**
+ * A pin that exists already keeps its label, which is returned as `pinnedAs`.
  * @param {Addition} addition
  * @param {{ signal: AbortSignal, onProgress: (share: number) => void }} options
- * @returns {Promise<import('../../../../api/content.ts').Added>}
+ * @returns {Promise<{ cid: string, pinnedAs: string | undefined }>}
  */
-export function sendAddition({ label, file, entries = [] }, options) {
-  return file ? upload('add', { label }, file, options) : upload('add/files', { label }, packed(entries), options)
+export async function sendAddition({ label, file, entries = [] }, options) {
+  const args = { defaultLabel: label }
+  const { cid } = await (file
+    ? upload('add', args, file, options)
+    : upload('add/files', args, packed(entries), options))
+
+  // The content has been added, even if its label cannot be read.
+  const page = await ask('content', { cid }).catch(() => undefined)
+  const stored = page?.pins[0]?.label ?? label
+  return { cid, pinnedAs: stored === label ? undefined : stored }
 }

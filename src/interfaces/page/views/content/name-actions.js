@@ -28,20 +28,23 @@ export function RemoveButton({ name, effect, run }) {
   `
 }
 
-/** @param {{ name: string }} props */
-export const KeyActions = ({ name }) => html`
-  <${Act} run=${() => exportKey(name)}>Export<//>
+/**
+ * `name` is the IPNS name. Unlike the label, it cannot pass to another key.
+ * @param {{ label: string, name: string }} props
+ */
+export const KeyActions = ({ label, name }) => html`
+  <${Act} run=${() => exportKey(name, label)}>Export<//>
   <${RemoveButton}
-    name=${name}
+    name=${label}
     effect="Its IPNS name stops working when the last record expires. For 7 days, “potluck ipns restore” brings the key back."
     run=${() => ask('ipns/rm', { name })}
   />
 `
 
-/** @param {string} name */
-async function exportKey(name) {
+/** @type {(name: string, label: string) => Promise<void>} */
+async function exportKey(name, label) {
   const href = URL.createObjectURL(await askBlob('ipns/export', { name }))
-  Object.assign(document.createElement('a'), { href, download: `${name}.key` }).click()
+  Object.assign(document.createElement('a'), { href, download: `${label}.key` }).click()
   after(savingMs, () => URL.revokeObjectURL(href))
 
   say('Keep the file on another device. Whoever has it can change what the name points to.')

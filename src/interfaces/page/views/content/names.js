@@ -20,7 +20,7 @@ import { Pages, PinName } from './pins.js'
 /** @typedef {import('../../../../api/overview.ts').ContentRow} ContentRow */
 /**
  * What the dialog moves. Without a `name`, it asks for one.
- * @typedef {{ name?: string, hint: string, point: (name: string, cid: string) => Promise<string | undefined> }} Move
+ * @typedef {{ name?: string, hint: string, point: (name: string, pin: ContentRow) => Promise<string | undefined> }} Move
  */
 /** @typedef {{ words: string, onMove: (move: Move) => void }} ListProps */
 
@@ -50,8 +50,10 @@ function NameList({ words, onMove }) {
       hint: current
         ? 'Content that only this name keeps is then unpinned.'
         : 'A name such as team/handbook opens the pin that you choose.',
-      point: async (name, value) =>
-        (await ask('name/set', { name, value, ifVersion: current?.version ?? 'none' })).note,
+      point: async (name, { cid }) => {
+        const setting = ask('name/set', { name, value: cid, ifVersion: current?.version ?? 'none' })
+        return (await (current ? setting : setting.catch(explainTaken(name)))).note
+      },
     })
 
   const row = (/** @type {NameInfo} */ info) => html`
@@ -86,24 +88,24 @@ function KeyList({ words, onMove }) {
   const { value, error } = useAnswer('ipns/ls', {}, { isLive: true })
   const keys = value?.filter(({ key, name }) => `${key} ${name}`.toLowerCase().includes(words.toLowerCase()))
 
-  const move = (/** @type {string | undefined} */ current) =>
+  const move = (/** @type {IpnsKeyInfo | undefined} */ current) =>
     onMove({
-      ...(current && { name: current }),
+      ...(current && { name: current.key }),
       hint: `Anyone who knows the IPNS name gets the pin that you choose.${isOpenPeer ? '' : ' It must be published.'}`,
-      point: (key, ref) => publishUnder(key, ref, { isNew: !value?.some((listed) => listed.key === key) }),
+      point: (key, pin) => (current ? publishUnder(current.name, pin.cid) : publishUnderNew(key, pin)),
     })
   const mayChange = can('ipns/create')
 
-  const row = (/** @type {IpnsKeyInfo} */ { key, name, value, note }) => html`
-    <li key=${key}>
+  const row = (/** @type {IpnsKeyInfo} */ info) => html`
+    <li key=${info.name}>
       <div>
         <span class="name">
-          ${key}
-          <${Target} value=${value} />
-          ${note && html`<small><${Message} text=${note} /></small>`}
-          <${Copy} text=${name} what=${`IPNS name of ${key}`} />
+          ${info.key}
+          <${Target} value=${info.value} />
+          ${info.note && html`<small><${Message} text=${info.note} /></small>`}
+          <${Copy} text=${info.name} what=${`IPNS name of ${info.key}`} />
         </span>
-        ${mayChange && html`<button onClick=${() => move(key)}>Move to a pin</button><${KeyActions} name=${key} />`}
+        ${mayChange && html`<button onClick=${() => move(info)}>Move to a pin</button><${KeyActions} label=${info.key} name=${info.name} />`}
       </div>
     </li>
   `
@@ -116,10 +118,27 @@ function KeyList({ words, onMove }) {
   `
 }
 
-/** @type {(key: string, ref: string, options: { isNew: boolean }) => Promise<string | undefined>} */
-async function publishUnder(key, ref, { isNew }) {
-  if (isNew) await ask('ipns/create', { name: key })
+/** @type {(name: string) => (error: Error & { code?: string }) => never} */
+const explainTaken = (name) => (error) => {
+  if (error.code !== 'KEY_EXISTS' && error.code !== 'VERSION_MISMATCH') throw error
+  throw new Error(`the name ${name} is taken; choose another, or use its “Move to a pin”`)
+}
 
+/** @type {(label: string, pin: ContentRow) => Promise<string | undefined>} */
+async function publishUnderNew(label, pin) {
+  if (!pin.public) throw new Error('an IPNS name is public, so open this pin and publish it first')
+
+  const { name } = await ask('ipns/create', { name: label }).catch(explainTaken(label))
+  try {
+    return await publishUnder(name, pin.cid)
+  } catch (error) {
+    await ask('ipns/rm', { name })
+    throw error
+  }
+}
+
+/** @type {(key: string, ref: string) => Promise<string | undefined>} */
+async function publishUnder(key, ref) {
   const { servers } = await ask('name/publish', { ref, key })
   return servers === 0 ? 'no DHT server has the record yet; it is published once one can be reached' : undefined
 }
@@ -147,11 +166,11 @@ function MoveDialog({ move, onClose }) {
   const [words, setWords] = useState('')
   const name = move.name ?? typed.trim()
 
-  const choose = async (/** @type {ContentRow} */ { cid, label }) => {
+  const choose = async (/** @type {ContentRow} */ pin) => {
     if (name === '') throw new Error('type a name first')
 
-    const note = await move.point(name, cid)
-    say(`${name} now points to ${label ?? cid}. ${note ? sentence(note) : ''}`)
+    const note = await move.point(name, pin)
+    say(`${name} now points to ${pin.label ?? pin.cid}. ${note ? sentence(note) : ''}`)
     onClose()
   }
   const row = (/** @type {ContentRow} */ pin) => html`

@@ -3,7 +3,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { after } from '../../clock.js'
-import { useCan, useIsOpenPeer } from '../../live.js'
+import { useCan, useIsHub, useIsOpenPeer } from '../../live.js'
 import { Act } from '../../parts/act.js'
 import { Field, Form } from '../../parts/fields.js'
 import { Message } from '../../parts/message.js'
@@ -17,6 +17,8 @@ import { isAddress } from './addresses.js'
 
 const notFoundCodes = ['NO_PROVIDERS', 'IPNS_NOT_FOUND', 'REF_NOT_FOUND', 'PINS_UNREACHED']
 
+const hubTitle = 'This hub does not have it, and cannot read what your other machines hold'
+
 /** A search gives up only after half a minute. Members that have the content answer long before this. */
 const offerAfterMs = 2_000
 
@@ -28,11 +30,12 @@ function useMayBeOutside({ request, isTicket, isPinned }) {
 /** @param {Attempt} props */
 export function Looking(props) {
   const mayBeOutside = useMayBeOutside(props)
+  const isHub = useIsHub()
   const [isSlow, setSlow] = useState(false)
   useEffect(() => after(offerAfterMs, () => setSlow(true)), [])
 
   if (isSlow && mayBeOutside)
-    return html`<${AskOutside} ...${props} title="None of your machines has offered this so far" />`
+    return html`<${AskOutside} ...${props} title=${isHub ? hubTitle : 'None of your machines has offered this so far'} />`
   return html`<p class="quiet" role="status">Looking for it …</p>`
 }
 
@@ -41,12 +44,13 @@ export function NotOpened(props) {
   const { error, request, isTicket, isPinned, onAmend } = props
   const mayBeOutside = useMayBeOutside(props)
   const can = useCan()
+  const isHub = useIsHub()
 
   if (error.code === 'LINK_PASSWORD') return html`<${Password} ...${props} />`
 
   const isNotFound = notFoundCodes.includes(error.code ?? '')
   if (isNotFound && mayBeOutside)
-    return html`<${AskOutside} ...${props} title="None of your online machines has this" />`
+    return html`<${AskOutside} ...${props} title=${isHub ? hubTitle : 'None of your online machines has this'} />`
 
   const lacksBootstrap = request.public && error.code === 'CONFIG_INVALID' && can('config')
   if (lacksBootstrap) return html`<${Bootstrap} ...${props} />`

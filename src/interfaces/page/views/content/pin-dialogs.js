@@ -103,7 +103,14 @@ export function RemoveDialog({ pin, onClose }) {
   const links = allLinks.filter(({ ref }) => ref.split('/').includes(pin.cid))
   const [revokes, setRevokes] = useState(true)
 
+  /** @type {{ value?: import('../../../../api/tickets.ts').FollowInfo[], isLoading: boolean }} */
+  const { value: allFollows = [], isLoading: isLoadingFollows } = useAnswer('follow/ls')
+  const follows = allFollows.filter((follow) => follow.name !== undefined && follow.cid === pin.cid)
+  const action = hasTrash ? 'Move to the trash' : 'Remove for good'
+
   const remove = async () => {
+    for (const { path } of follows) await ask('follow/rm', { path })
+
     const { final, note } = await ask('pin/rm', { ref: pin.cid }).catch((error) => explainNamed(error, pin))
     if (revokes) for (const { url } of links) await ask('link/rm', { link: url })
 
@@ -118,13 +125,20 @@ export function RemoveDialog({ pin, onClose }) {
 
   return html`
     <${Dialog} title=${`Remove ${name}?`} onClose=${onClose}>
+      ${follows.length > 0 && followNotice(follows)}
       <p>${effect}</p>
       ${error && html`<p class="wrong" role="alert">A link may go on showing it, since the links cannot be listed. <${Message} text=${error.message} /></p>`}
       ${links.length > 0 && html`<${Option} label=${`Revoke its ${counted(links.length, 'link')}`} hint="Otherwise visitors can still download it." checked=${revokes} onChange=${setRevokes} />`}
-      <div class="buttons"><${Act} class="danger" disabled=${isLoading} run=${remove}>${hasTrash ? 'Move to the trash' : 'Remove for good'}<//></div>
+      <div class="buttons"><${Act} class="danger" disabled=${isLoading || isLoadingFollows} run=${remove}>${follows.length > 0 ? 'Stop following and remove' : action}<//></div>
     <//>
   `
 }
+
+/** @param {{ path: string }[]} follows */
+const followNotice = (follows) => html`
+  <p class="banner care">This is the current version of a followed name. Following ends too, so that it is not pinned again:</p>
+  <ul class="findings">${follows.map(({ path }) => html`<li class="key">${path}</li>`)}</ul>
+`
 
 /** @type {(error: Error & { code?: string }, pin: Props['pin']) => never} */
 function explainNamed(error, pin) {
