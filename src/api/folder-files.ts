@@ -51,12 +51,18 @@ const batchOperations = {
     positional: positional<[name: string, files: string[]]>(pathListFields),
     options: {
       sinceMs: optional(count("restore what was deleted since this time; default: each path's last deletion")),
+      byVersion: optional(
+        flag('`files` has the `version` of each deleted file instead of its path; a name that is taken gets a number'),
+      ),
     },
     result: object({
       ...batchResultFields,
       remaining: list(
         object({ file: text(), files: count() }),
         'directories with files that were deleted earlier, and stay deleted',
+      ),
+      renamed: optional(
+        list(object({ file: text(), storedAs: text() }), 'with `byVersion`: the files that got a number'),
       ),
     }),
   }),

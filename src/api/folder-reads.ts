@@ -7,6 +7,7 @@ const aPath = positional<[name: string, file?: string]>({ ...byName.fields, file
 const cid = optional(
   cidText('the CID of a version of this path, as `folder/versions` lists them; default: the current one'),
 )
+const version = optional(text('instead of `cid`: the ID of a version of this path, as `folder/versions` lists them'))
 
 export const readOperations = {
   stat: operation({
@@ -14,7 +15,7 @@ export const readOperations = {
     summary: 'Describe one path of a folder, or one of its versions',
     allows: 'read',
     positional: aPath,
-    options: { cid },
+    options: { cid, version },
     result: object({
       name: text(),
       type: word(['file', 'link', 'folder']),
@@ -28,7 +29,7 @@ export const readOperations = {
     summary: 'Read a file of a folder, or one of its versions',
     allows: 'read',
     positional: aFile,
-    options: { cid, offset: optional(count('first byte')), length: optional(count('number of bytes')) },
+    options: { cid, version, offset: optional(count('first byte')), length: optional(count('number of bytes')) },
     gives: 'bytes',
   }),
   thumbnail: operation({
@@ -38,6 +39,7 @@ export const readOperations = {
     positional: aFile,
     options: {
       cid,
+      version,
       size: optional(word(['small', 'large'], 'small (default): a square of 320 pixels; large: at most 1920 pixels')),
     },
     gives: 'bytes',

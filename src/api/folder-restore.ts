@@ -23,6 +23,7 @@ export type LeftOutFiles = TypeOf<typeof leftOutFiles>
 const restored = object({
   name: text(),
   path: text('location of the restored content; a REF if the folder has no directory here'),
+  file: optional(text('with `version`, in place: the path in the folder that has got it')),
   files: count('number of files restored or removed, without those in `leftOut`'),
   note: optional(text('why the restored content is not on this disk yet')),
   leftOut: optional(leftOutFiles),
@@ -59,6 +60,11 @@ export const restoreOperation = operation({
   options: {
     file: optional(inFolder),
     snapshot: snapshotLabel,
+    version: optional(
+      text(
+        'instead of a time: the ID of a version; without `file`, it goes to the present path of its own file, or beside another file that has taken that name',
+      ),
+    ),
     deletedOnly: optional(
       flag('when restoring in place, restore only deleted files and leave existing ones unchanged'),
     ),

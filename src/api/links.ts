@@ -63,6 +63,9 @@ export const linkOperations = {
       password: optional(text('password that visitors must enter')),
       name: optional(text('title shown to visitors; default: the last segment of the REF')),
       asItIsNow: optional(flag('link to the content as it is now, instead of following changes to the name or folder')),
+      version: optional(
+        text('for a file in a folder: link to the version with this ID, as `folder/versions` lists it'),
+      ),
       web: optional(flag('make a URL at a hub that has `hub.links`; that hub sees the content and the password')),
       ticket: optional(flag('also make a ticket, for `get` or with `upload` for `sendTo`')),
       upload: optional(flag('receive files into this directory of a shared folder, and show nothing')),

@@ -125,6 +125,7 @@ export async function historyWithBucket(
         machine: machineOf(dot),
         cid: item.cid,
         sizeBytes: item.sizeBytes,
+        entry,
       })
   }
 
@@ -135,19 +136,23 @@ export async function historyWithBucket(
  * The entries behind the versions that `historyWithBucket` lists for a file, some of them twice. Those under its
  * present name come first, because the others need a search.
  */
-export async function* entriesInHistory(nodes: Nodes, state: State, names: readonly string[]): AsyncGenerator<Entry> {
+export async function* entriesInHistory(
+  nodes: Nodes,
+  state: Pick<State, 'top' | 'bucket'>,
+  names: readonly string[],
+): AsyncGenerator<Entry> {
   if (names.length === 0) return
   const path = names.join('/')
 
   for (const [, row] of await rowsAt(nodes, state.top, [path])) yield* [...row.live, ...row.past]
-  for (const { row } of await lineageOf(nodes, state.top, path)) yield* row.past
+  for (const { row } of await lineageOf(nodes, state.top, path)) yield* [...row.live, ...row.past]
   for await (const { entry } of periodsIn(nodes, state.top, await keyDirectoryOf(nodes, state, names))) yield entry
 }
 
 /** The directory of the bucket tree that holds the versions of the file at `names`. */
 async function keyDirectoryOf(
   nodes: Nodes,
-  { bucket }: State,
+  { bucket }: Pick<State, 'bucket'>,
   names: readonly string[],
 ): Promise<Directory | undefined> {
   const key = keyOfPath(names)

@@ -19,6 +19,12 @@ export interface Change {
   /** For a deletion since a snapshot: where the file is now, unchanged. */
   movedTo?: string
   suspect?: true
+  /** The entry that was written. In the list of deleted files, the one that was deleted. */
+  entry?: Entry
+  /** In the list of deleted files: the path after the renames of its directories, if that is another one. */
+  presentPath?: string
+  /** In the history of a file: the change is of another file, which had one of its names before. */
+  otherFile?: true
 }
 
 /** The changes in a row, unsorted. `origins` maps the key of an entry's dot to the path it was renamed from. */
@@ -52,7 +58,7 @@ function writeOf(path: string, entry: Entry, what: Change['what'], renamedFrom: 
   // A conflict copy is named after the machine that wrote its content. Another one may have written its entry.
   const machineInName = isCopy ? machineOfCopy(path) : undefined
 
-  const change: Change = { path, what, atMs, machine: machineInName || machineOf(dot), cid, sizeBytes }
+  const change: Change = { path, what, atMs, machine: machineInName || machineOf(dot), cid, sizeBytes, entry }
   if (renamedFrom) change.renamedFrom = renamedFrom
   if (isSuspect(entry)) change.suspect = true
   return change

@@ -3,8 +3,9 @@
 import { FoldersError } from '../errors.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
 import { type ConflictCopy, conflictCopiesIn } from './copies.ts'
-import { compareTexts, contentKey, entriesAt } from './entries.ts'
+import { compareTexts, contentKey, entriesAt, keyOfDot } from './entries.ts'
 import { changesOfStay, lineageOf } from './lineage.ts'
+import { ownDotsOf } from './lives.ts'
 import type { Nodes } from './nodes.ts'
 import { type Place, recentIn } from './recent.ts'
 import type { Directory, Entry, NamedRow, Row } from './types.ts'
@@ -33,14 +34,19 @@ export async function historyOf(
   const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'))
   if (stays.length === 0) return await changesIn(nodes, top, { most, names })
 
+  const ownDots = ownDotsOf(stays)
+  const marked = (change: Change): Change =>
+    change.entry && !ownDots.has(keyOfDot(change.entry.dot)) ? { ...change, otherFile: true } : change
+
   const changes = new Map<string, Change>()
   for (const stay of stays) {
     const { below: directory } = stay.row
     const below = directory ? await recentIn(nodes, { path: `${stay.path}/`, directory }, [], most) : []
 
     // Deduplicate, since a file may have been renamed back to an earlier name.
-    for (const change of [...changesOfStay(stay), ...below.filter(({ atMs }) => atMs < stay.untilMs)]) {
-      const key = `${change.atMs} ${change.machine} ${change.cid} ${change.path}`
+    for (const change of [...changesOfStay(stay).map(marked), ...below.filter(({ atMs }) => atMs < stay.untilMs)]) {
+      const write = change.entry ? keyOfDot(change.entry.dot) : change.machine
+      const key = `${change.atMs} ${write} ${change.cid} ${change.path}`
       if (!changes.has(key)) changes.set(key, change)
     }
   }

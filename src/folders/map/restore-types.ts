@@ -13,6 +13,8 @@ export interface RowRestoring {
   atMs: number | undefined
   /** The content of a snapshot, to restore in place of what the versions say about `atMs`. */
   source?: Directory | undefined
+  /** For a single named file: the version to give it, regardless of `atMs`. */
+  entry?: Entry | undefined
   /** For a single named file: reverts its last change, regardless of `atMs`, if the replaced version is kept. */
   undo?: boolean | undefined
   /** States that holders saw at `atMs`. They override the history of any row that contradicts them. */

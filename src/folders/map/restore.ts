@@ -42,7 +42,7 @@ export async function restoreState(
 ): Promise<{ state: State; changed: number }> {
   const { atMs = 0, deletedOnly, evidence, source, redirects, writer } = how
   const { nodes } = deps
-  const isByTime = how.atMs !== undefined && !source
+  const isByTime = how.atMs !== undefined && !source && !how.entry
 
   const holdersState = evidence && (await joinAll(deps, evidence.states))
   const when = { atMs, graceMs: deletedOnly ? bucketLimits.undoneTogetherMs : 0 }
@@ -79,10 +79,11 @@ interface TreeRestore {
 async function restoreTree(
   deps: UpdateDeps,
   top: Directory | undefined,
-  { atMs = 0, source, redirects }: Restoring,
+  { atMs = 0, source, redirects, entry }: Restoring,
   { names, formerNames, holdersState, restorer }: TreeRestore,
 ): Promise<Directory | undefined> {
   const { restore, restoreAlone } = restorer
+  if (entry) return await changeRows(deps, top, [names.join('/')], (path, row) => restoreAlone(row, path))
 
   // If the path has been renamed since, its history is under its former name.
   const from = formerNames.join('/')

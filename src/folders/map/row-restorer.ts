@@ -37,7 +37,7 @@ export class RowRestorer {
 
   /** Returns the restored row. `FileRows` describes the three rows. */
   readonly restore = (row: Row, path: string, referenceRow: Row, formerRow = row): Row => {
-    const { deletedOnly, allows } = this.#how
+    const { deletedOnly, allows, entry } = this.#how
     const { namedPath, holdersState, unvisitedS3Versions } = this.#sources
 
     const s3Version = unvisitedS3Versions?.get(path)
@@ -46,7 +46,8 @@ export class RowRestorer {
 
     // Choose the entries that the row should have.
     const file = { row, formerRow, referenceRow, isNamed: path === namedPath }
-    const { entries, gap } = pastOf(file, { how: this.#how, state: this.#state, holdersState, s3Version })
+    const sources = { how: this.#how, state: this.#state, holdersState, s3Version }
+    const { entries, gap } = entry ? { entries: [entry], gap: undefined } : pastOf(file, sources)
     const target = this.#targetOf(file, entries)
 
     // Compare them with the live ones.

@@ -115,6 +115,17 @@ function parseAddress(url: string): Pick<FileRequest, 'folder' | 'path' | 'query
   return { folder, path: names.join('/'), query: new URLSearchParams(search) }
 }
 
+type Chosen = { version: string } | { cid: string }
+
+/** The version that the address asks for; undefined for the current one. */
+function chosenIn(query: URLSearchParams): Chosen | undefined {
+  const version = query.get('version')
+  if (version) return { version }
+
+  const cid = query.get('cid')
+  return cid ? { cid } : undefined
+}
+
 async function fileAnswer({
   folders,
   folder,
@@ -123,12 +134,12 @@ async function fileAnswer({
   headers: requestHeaders,
   signal,
 }: FileRequest): Promise<Answer> {
-  const version = query.get('cid') || undefined
-  const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
+  const chosen = chosenIn(query)
+  const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { ...chosen, signal })
   if (type !== 'file') throw notAFile(path, type)
 
-  const cacheControl = cacheControlOf(version, isPrivate)
-  const read: Served['read'] = (range) => folders.read(folder, path, { cid: cid!, ...range, signal })
+  const cacheControl = cacheControlOf(chosen, isPrivate)
+  const read: Served['read'] = (range) => folders.read(folder, path, { ...(chosen ?? { cid: cid! }), ...range, signal })
   const served = { name, cid: cid!, size, mediaType: typeOf(name), cacheControl, read }
   return contentAnswer(served, { query, headers: requestHeaders })
 }
@@ -181,23 +192,24 @@ async function thumbnailAnswer({
   headers: requestHeaders,
   signal,
 }: FileRequest): Promise<Answer> {
-  const version = query.get('cid') || undefined
+  const chosen = chosenIn(query)
   const size = thumbnailSizeOf(query.get('size'))
-  const { type, cid, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
+  const { type, cid, private: isPrivate } = await folders.stat(folder, path, { ...chosen, signal })
   if (type !== 'file') throw notAFile(path, type)
 
   const headers = {
     ...typeHeaders('image/webp'),
     etag: `W/"${cid}.${size}"`,
-    'cache-control': cacheControlOf(version, isPrivate),
+    'cache-control': cacheControlOf(chosen, isPrivate),
   }
   if (matchesIfNoneMatch(requestHeaders['if-none-match'], headers.etag)) return { status: 304, headers }
 
-  return { status: 200, headers, body: () => folders.thumbnail(folder, path, { cid: cid!, size, signal }) }
+  const options = { ...(chosen ?? { cid: cid! }), size, signal }
+  return { status: 200, headers, body: () => folders.thumbnail(folder, path, options) }
 }
 
 /** Forbids caching a private folder's files: a browser's disk cache is not encrypted, and outlives a revocation. */
-function cacheControlOf(version: string | undefined, isPrivate = false): string {
+function cacheControlOf(version: Chosen | undefined, isPrivate = false): string {
   if (isPrivate) return 'no-store'
   return version ? 'private, max-age=31536000, immutable' : 'private, no-cache'
 }

@@ -3,7 +3,7 @@ import { ask } from './peer.js'
 import { splitByWeight } from './split.js'
 
 /** @typedef {{ file: string, code?: string, message: string }} FileFailure */
-/** @typedef {{ done: string[], failed: FileFailure[], atMs?: number }} BatchResult */
+/** @typedef {{ done: string[], failed: FileFailure[], atMs?: number, renamed?: { file: string, storedAs: string }[] }} BatchResult */
 
 /**
  * `requestBytes` keeps a request below the API's limit of 1 MiB, counting three bytes per character. Each path counts
@@ -36,7 +36,14 @@ export async function runBatch(operation, args, paths) {
 
     result ??= { done: [], failed: files.map((file) => ({ file, message: error?.message ?? '' })) }
     // Join the lists, and keep the `atMs` of the first request.
-    total = { ...result, ...total, done: [...total.done, ...result.done], failed: [...total.failed, ...result.failed] }
+    const renamed = [...(total.renamed ?? []), ...(result.renamed ?? [])]
+    total = {
+      ...result,
+      ...total,
+      renamed,
+      done: [...total.done, ...result.done],
+      failed: [...total.failed, ...result.failed],
+    }
   }
 
   return total

@@ -1,5 +1,5 @@
 // Content of files: where a browser loads it from, and what can be shown of it. A file is `{ folder, path, cid }`: `path` is a string,
-// and `cid`, which is optional, selects a version and lets the browser cache the content. A file in a view of
+// and an optional `cid` or `version` (an ID) selects a version, which the browser may cache. A file in a view of
 // `browse/open` is `{ view, path, name }`.
 import { load, pass, typeAt } from './peer.js'
 
@@ -21,12 +21,16 @@ const fileKey = () => pass().slice(0, 22)
 
 /**
  * `format: 'zip'` archives a directory, or the entries of it that `only` names. `size` asks for a thumbnail.
- * @param {{ folder?: string, view?: string, name?: string, path?: string, cid?: string | null }} file
+ * @param {{ folder?: string, view?: string, name?: string, path?: string, cid?: string | null, version?: string }} file
  * @param {{ download?: boolean, format?: 'zip', size?: 'small' | 'large', only?: string[] }} [options]
  */
-export function addressOf({ folder, view, name, path = '', cid }, { download = false, format, size, only = [] } = {}) {
+export function addressOf(
+  { folder, view, name, path = '', cid, version },
+  { download = false, format, size, only = [] } = {},
+) {
   const query = new URLSearchParams({
-    ...(cid && !format && { cid }),
+    ...(cid && !format && !version && { cid }),
+    ...(version && { version }),
     ...(download && { download }),
     ...(format && { format }),
     ...(size && { size }),

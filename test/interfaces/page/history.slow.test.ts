@@ -82,6 +82,70 @@ test('deleted files, earlier versions, failed actions and new directories', { sk
     assert.deepEqual(await namesIn(folders, 'f'), ['photos', 'texts', 'old.txt'])
   })
 
+  await t.test('a version is shared and restored as it is shown, whatever had its name', async () => {
+    await folders.create('h')
+    await folders.put('h', 'old/cv.txt', streamOf('the old CV'))
+    for (const content of ['first draft', 'second']) await folders.put('h', 'old/draft.txt', streamOf(content))
+    await folders.delete('h', 'old/cv.txt')
+    await folders.move('h', 'old/draft.txt', 'old/cv.txt')
+    await folders.move('h', 'old', 'new')
+
+    await visit('#/folders/h/new?file=cv.txt')
+    await page.locator('.versions.others li', { hasText: /10 (B|bytes)/ }).waitFor()
+    await page.locator('.versions:not(.others) li', { hasText: /11 (B|bytes)/ }).click()
+    await sees('first draft')
+    await check('versions')
+
+    await page.getByRole('dialog').getByRole('button', { name: 'Share' }).click()
+    await page.getByLabel('Direct link').check()
+    await press('Create the link')
+    const url = await page.getByLabel('Link', { exact: true }).inputValue()
+    assert.equal(await (await fetch(`${url}?download=true`)).text(), 'first draft')
+    await page.keyboard.press('Escape')
+
+    await page.getByRole('button', { name: 'Restore', exact: true }).click()
+    await sees('cv.txt was restored')
+    await visit('#/folders/h/new?deleted')
+    await page.locator('.list li', { hasText: 'new/cv.txt' }).getByRole('button', { name: 'Restore' }).click()
+    await sees('restored as new/cv (2).txt')
+    await sees('Nothing was deleted')
+
+    const contents = ['cv.txt', 'cv (2).txt'].map((name) => text(folders.read('h', `new/${name}`)))
+    assert.deepEqual(await Promise.all(contents), ['first draft', 'the old CV'])
+  })
+
+  await t.test('new content and a new IPNS key replace nothing, and a refusal leaves nothing', async () => {
+    const { peer } = viewer
+    const { cid } = await peer.add(streamOf('scan'), { label: 'contract' })
+    await visit('#/content')
+    await page.locator('input[multiple]').setInputFiles({ name: 'scan.txt', mimeType: '', buffer: Buffer.from('scan') })
+    await press(/^Add$/)
+    await sees('Already pinned as “contract”')
+    await check('pinned already')
+
+    const newKey = async (name: string) => {
+      await page.getByLabel('Name', { exact: true }).fill(name)
+      await press('Choose')
+    }
+    await peer.ipns.create('site')
+    await visit('#/content/names')
+    await press('New IPNS key')
+    await newKey('blog')
+    await sees('publish it first')
+    await peer.publish(cid)
+    await page.keyboard.press('Escape')
+    await press('New IPNS key')
+    await newKey('site')
+    await sees('name site is taken')
+    await page.keyboard.press('Escape')
+
+    const keys = await Array.fromAsync(peer.ipns.list())
+    assert.deepEqual(
+      keys.map(({ key, value }) => [key, value]),
+      [['site', null]],
+    )
+  })
+
   await t.test('"Review and undo" neither lists nor duplicates a moved file', async () => {
     await folders.create('g')
     const names = Array.from({ length: 12 }, (_, index) => `note ${index}`)

@@ -15,6 +15,9 @@ const pageSize = 200
 /** A longer list gets a search field. */
 const unsearchedMost = 10
 
+/** Where the file will be restored. */
+const placeOf = (/** @type {FolderChange} */ { path, presentPath = path }) => presentPath
+
 const folded = (/** @type {string} */ text) => text.normalize('NFC').toLowerCase()
 
 /** @param {{ name: string, path: string[], isReadOnly: boolean }} props */
@@ -39,7 +42,7 @@ function List({ name, deleted, isReadOnly }) {
 
   const found = useMemo(() => {
     const sought = folded(words.trim())
-    return deleted.filter((file) => folded(file.path).includes(sought))
+    return deleted.filter((file) => folded(placeOf(file)).includes(sought))
   }, [deleted, words])
   const hiddenCount = found.length - shownCount
 
@@ -49,10 +52,10 @@ function List({ name, deleted, isReadOnly }) {
   const showMore = html`<button onClick=${() => setShownCount(2 * shownCount)}>Show more of ${counted(hiddenCount, 'other file')}</button>`
 
   const row = (/** @type {FolderChange} */ file) => html`
-    <li key=${file.path}>
+    <li key=${file.version}>
       <div>
         <${Icon} name="trash" size=${22} />
-        <span class="name">${file.path}<small>${agoText(file.at, now)}${file.machine && `, by ${file.machine}`}</small></span>
+        <span class="name">${placeOf(file)}<small>${agoText(file.at, now)}${file.machine && `, by ${file.machine}`}</small></span>
         ${!isReadOnly && html`<${Act} run=${() => restore(name, [file])}>Restore<//>`}
       </div>
     </li>
@@ -79,10 +82,13 @@ const emptyState = () => html`
 
 /** @type {(name: string, files: FolderChange[]) => Promise<void>} */
 async function restore(name, files) {
-  const paths = files.map((file) => file.path)
-  const { done, failed } = await runBatch('folder/undelete', { name }, paths)
+  const versions = files.map(({ version = '' }) => version)
+  const { done, failed, renamed = [] } = await runBatch('folder/undelete', { name, byVersion: true }, versions)
 
-  if (done.length === 1) say(`${done[0]} was restored`)
-  if (done.length > 1) say(`${counted(done.length, 'file')} were restored`)
+  const only = done.length === 1 && files.find(({ version }) => version === done[0])
+  const newName = renamed[0] ? ` as ${renamed[0].storedAs}, because its name is taken` : ''
+  const numbered = renamed.length > 0 ? `, ${renamed.length} with a number because the name is taken` : ''
+  if (only) say(`${placeOf(only)} was restored${newName}`)
+  if (done.length > 1) say(`${counted(done.length, 'file')} were restored${numbered}`)
   if (failed[0]) throw new Error(`${counted(failed.length, 'file')} could not be restored: ${failed[0].message}`)
 }

@@ -255,8 +255,11 @@ const spans = [
 
 const dayMs = 86_400_000
 
-/** The dialog that creates a link to `linkTo` and then shows it. `name` is the title that visitors see. */
-function MakeLink({ linkTo, name, upload, onClose }) {
+/**
+ * The dialog that creates a link to `linkTo` and then shows it. `name` is the title that visitors see.
+ * `version` is a listed earlier version of the file, if the link is to show that.
+ */
+function MakeLink({ linkTo, name, version, upload, onClose }) {
   const [maxSize, setMaxSize] = useState('1 GB')
   const [kinds, setKinds] = useState()
   const [chosenKind, setKind] = useState()
@@ -268,7 +271,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   const kind = chosenKind ?? (kinds && widestKind(kinds))
 
   const make = async () => {
-    const request = linkRequest({ linkTo, name, days, kind, password, upload, maxSize })
+    const request = linkRequest({ linkTo, name, version, days, kind, password, upload, maxSize })
     setLink(await ask('link', request))
   }
 
@@ -289,6 +292,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   return html`
     <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}><${Form}>
       ${upload ? uploadTerms : downloadTerms}
+      ${version && html`<p>It shows the version of ${momentText(version.at)}, and no later one.</p>`}
       ${!kinds && html`<p class="quiet" role="status">Checking who can reach this machine …</p>`}
       ${kinds && html`<${Choice} legend="Kind of link" options=${kindOptions(kinds)} value=${kind} onChange=${setKind} />`}
       <label>
@@ -306,7 +310,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   `
 }
 
-function linkRequest({ linkTo, name, days, kind, password, upload, maxSize }) {
+function linkRequest({ linkTo, name, version, days, kind, password, upload, maxSize }) {
   // A keyboard may add a space after a word, which nobody would see or pass on.
   const trimmed = password.trim()
   if (password && !trimmed) throw new Error('a password needs more than spaces')
@@ -314,6 +318,7 @@ function linkRequest({ linkTo, name, days, kind, password, upload, maxSize }) {
   if (upload && /^[\d\s.,]+$/.test(maxSize)) throw new Error(`give the size limit a unit, such as ${maxSize.trim()} GB`)
 
   const request = { ref: linkTo, name }
+  if (version) request.version = version.version
   if (days !== 0) request.expiresMs = nowMs() + days * dayMs
   if (kind === 'web') request.web = true
   if (kind === 'ticket') request.ticket = true
@@ -323,12 +328,12 @@ function linkRequest({ linkTo, name, days, kind, password, upload, maxSize }) {
 }
 
 /** The button that opens `MakeLink`. It is hidden where no links can be made, as on paired devices. */
-export function LinkButton({ linkTo, name, upload = false }) {
+export function LinkButton({ linkTo, name, version = undefined, upload = false }) {
   const [isOpen, open] = useState(false)
   const can = useCan()
   if (!can('link')) return undefined
   return html`
     <button onClick=${() => open(true)}><${Icon} name="link" />${upload ? 'Ask for files' : 'Share'}</button>
-    ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} upload=${upload} onClose=${() => open(false)} />`}
+    ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} version=${version} upload=${upload} onClose=${() => open(false)} />`}
   `
 }

@@ -31,7 +31,13 @@ export function Viewer({ name: folderName, path: directory, entries, entry, isRe
   const [selection, setSelection] = useState()
   const selectVersion = (version) => setSelection({ filePath, version })
   const oldVersion = selection?.filePath === filePath ? selection.version : undefined
-  const shownFile = { folder: folderName, path: filePath, name: entry.name, cid: oldVersion?.cid ?? entry.cid }
+  const shownFile = {
+    folder: folderName,
+    path: filePath,
+    name: entry.name,
+    cid: entry.cid,
+    version: oldVersion?.version,
+  }
 
   const { previous, next, step } = useNeighbours({ folderName, directory, entries, entry })
   const swipe = useSwipe(step)
@@ -50,7 +56,7 @@ export function Viewer({ name: folderName, path: directory, entries, entry, isRe
         <aside key=${filePath}>
           <div class="buttons">
             <a class="button main" href=${addressOf(shownFile, { download: true })} download><${Icon} name="download" />Download</a>
-            ${!device && html`<${LinkButton} linkTo=${`${folderName}/${filePath}`} name=${entry.name} />`}
+            ${!device && html`<${LinkButton} linkTo=${`${folderName}/${filePath}`} name=${entry.name} version=${oldVersion} />`}
             ${mayChange && children}
           </div>
           <${Versions} folderName=${folderName} filePath=${filePath} entry=${entry} oldVersion=${oldVersion} selectVersion=${selectVersion} mayRestore=${mayChange} />
@@ -125,56 +131,56 @@ const versionsShown = 100
 function Versions({ folderName, filePath, entry, oldVersion, selectVersion, mayRestore }) {
   const now = useNow()
   const [changes, beginRequest] = useNewest([])
+  const [most, setMost] = useState(versionsShown)
   useEffect(() => {
-    const answer = ask('folder/versions', { name: folderName, file: filePath, most: versionsShown })
+    const answer = ask('folder/versions', { name: folderName, file: filePath, most })
     // Answers can arrive out of order. This setter ignores one that is older than the answer that is shown.
     const setChanges = beginRequest()
     answer.then(setChanges, sayWrong)
-  }, [filePath, entry.cid])
+  }, [filePath, entry.cid, most])
 
-  const restore = async ({ at }) => {
-    await ask('folder/restore', { name: await exactName(folderName), file: filePath, atMs: new Date(at).getTime() })
+  const restore = async ({ at, version, otherFile }) => {
+    // Without a path, a version goes to its own file, and does not replace this one.
+    const request = { name: await exactName(folderName), version, ...(!otherFile && { file: filePath }) }
+    const { file } = await ask('folder/restore', request)
     selectVersion(undefined)
-    say(`${entry.name} was restored to the version of ${momentText(at)}`)
+    say(`${otherFile ? file : entry.name} was restored to the version of ${momentText(at)}`)
   }
 
-  const row = (version, index) => {
-    const isNow = index === 0
-    const isShown = isNow ? !oldVersion : oldVersion === version
+  const { current, own, others } = sortedVersions(changes, entry.cid)
+  const row = (listed) => {
+    const isNow = listed === current
+    const isShown = isNow ? !oldVersion : oldVersion?.version === listed.version
+    const action = listed.otherFile ? 'Restore that file' : 'Restore'
 
     return html`
-      <li key=${`${version.at} ${version.cid}`}>
-        <button class="row" aria-pressed=${isShown} onClick=${() => selectVersion(isNow ? undefined : version)}>
+      <li key=${listed.version}>
+        <button class="row" aria-pressed=${isShown} onClick=${() => selectVersion(isNow ? undefined : listed)}>
           <span class="name">
-            ${isNow ? 'Now' : agoText(version.at, now)}<small>${sizeText(version.size)}, by ${version.machine}</small>
+            ${isNow ? 'Now' : agoText(listed.at, now)}<small>${sizeText(listed.size)}, by ${listed.machine}</small>
+            ${listed.path !== filePath && html`<small>as <bdi>${listed.path}</bdi></small>`}
           </span>
         </button>
-        ${mayRestore && !isNow && isShown && html`<${Act} run=${() => restore(version)}>Restore<//>`}
+        ${mayRestore && !isNow && isShown && html`<${Act} run=${() => restore(listed)}>${action}<//>`}
       </li>
     `
   }
 
   return html`
     <h3>Versions</h3>
-    <ul class="versions">${restorableVersions(changes, filePath, entry.cid).map(row)}</ul>
+    <ul class="versions">${own.map(row)}</ul>
+    ${others.length > 0 && html`<h3>Other files that had its name</h3><ul class="versions others">${others.map(row)}</ul>`}
+    ${changes.length === most && html`<button onClick=${() => setMost(2 * most)}>Show earlier versions</button>`}
   `
 }
 
-/** `changes` is sorted newest first. A change whose `cid` is null is a deletion. */
-function restorableVersions(changes, filePath, currentCid) {
-  const trusted = changes.filter(({ suspect }) => !suspect)
-  const wasPathTakenAt = (time) => {
-    const lastChange = trusted.find(({ path, at }) => path === filePath && at <= time)
-    return Boolean(lastChange?.cid)
-  }
-
-  // Hide a version from before a rename if a different file had the current path at that time: a restore would bring
-  // back the wrong file.
-  const isRestorable = (version) => version.path === filePath || !wasPathTakenAt(version.at)
-  const restorable = trusted.filter((version) => version.cid !== null && isRestorable(version))
+/** `changes` is sorted newest first. A deletion has no `version`. */
+function sortedVersions(changes, currentCid) {
+  const versions = changes.filter(({ version, suspect }) => version && !suspect)
+  const current = versions.find(({ cid, otherFile }) => cid === currentCid && !otherFile)
+  const earlier = versions.filter((listed) => listed !== current && !listed.otherFile)
 
   // List the current version first, even if a version that lost a conflict is newer.
-  const current = restorable.find(({ cid }) => cid === currentCid)
-  if (!current) return restorable
-  return [current, ...restorable.filter((version) => version !== current)]
+  const own = current ? [current, ...earlier] : earlier
+  return { current, own, others: versions.filter(({ otherFile }) => otherFile) }
 }

@@ -317,7 +317,7 @@ export function newPath(file: string, levelsMax?: number): string[] {
 }
 
 /** Returns the item at the path, if any. Throws TARGET_EXISTS if it is a directory, or one of its parents is a file. */
-async function requireFileOrNothing(folder: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
+export async function requireFileOrNothing(folder: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
   const { nodes, state } = folder.state
   await requireParents(nodes, state.top, names)
 

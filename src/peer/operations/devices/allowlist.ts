@@ -23,9 +23,9 @@ export const folderRules: Readonly<Record<string, Rule>> = {
     show: ({ readOnly, ...page }: { readOnly?: string }) =>
       readOnly === undefined ? page : { ...page, readOnly: 'this folder cannot be changed through this machine now' },
   },
-  'folder/stat': read('file', 'cid'),
-  'folder/read': read('file', 'cid', 'offset', 'length'),
-  'folder/thumbnail': read('file', 'cid', 'size'),
+  'folder/stat': read('file', 'cid', 'version'),
+  'folder/read': read('file', 'cid', 'version', 'offset', 'length'),
+  'folder/thumbnail': read('file', 'cid', 'version', 'size'),
   'folder/zip': read('file', 'only'),
   'folder/versions': read('file', 'most', 'deleted'),
   'folder/diff': read('sinceMs'),
@@ -35,14 +35,19 @@ export const folderRules: Readonly<Record<string, Rule>> = {
   'folder/upload/cancel': write('file', 'cid', 'size'),
   'folder/mkdir': write('file'),
   'folder/delete-many': write('files'),
-  'folder/undelete': write('files', 'sinceMs'),
+  'folder/undelete': write('files', 'sinceMs', 'byVersion'),
   'folder/move-many': write('files', 'to', 'keepBoth'),
   'folder/delete': write('file'),
   'folder/mv': write('from', 'to'),
   'folder/settle': write('file', 'keep'),
   'folder/restore': {
-    ...write('atMs', 'file', 'deletedOnly'),
-    show: ({ name, files }: { name: string; files: number }) => ({ name, path: '', files }),
+    ...write('atMs', 'file', 'version', 'deletedOnly'),
+    show: ({ name, file, files }: { name: string; file?: string; files: number }) => ({
+      name,
+      path: '',
+      ...(file && { file }),
+      files,
+    }),
   },
 }
 

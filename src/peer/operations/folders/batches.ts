@@ -5,10 +5,13 @@ import type { FileFailure } from '../../../api/folder-files.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
+import { FoldersError } from '../../../folders/errors.ts'
 import { type ChangeOptions, requirePermitted } from '../../../folders/ignore/protection.ts'
+import { deletedFiles } from '../../../folders/map/deleted.ts'
 import type { Put } from '../../../folders/map/put.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { planMove } from '../../../folders/state/move.ts'
+import { versionIdOf } from '../../../folders/versions/identity.ts'
 import { commitPendingDeletions } from '../../findings/barrier.ts'
 import { requireTime } from '../../ground/folders/arguments.ts'
 import { changerOf, type FolderFilesDeps, newPath, pathOf } from '../../ground/folders/files.ts'
@@ -17,6 +20,7 @@ import type { ListingCache } from '../../ground/folders/listings.ts'
 import { numberedName } from '../../ground/folders/naming.ts'
 import { existsAlready, Targets } from '../../ground/folders/targets.ts'
 import { NodeError } from '../../home/errors.ts'
+import { freePlace, searchOf } from './chosen-version.ts'
 import { planDelete, planUndelete } from './deletion.ts'
 
 type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
@@ -24,7 +28,7 @@ type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeD
 export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Methods {
   return {
     deleteMany: folderDeleteMany(deps),
-    undelete: folderUndelete(deps),
+    undelete: folderUndelete(deps, listings),
     moveMany: folderMoveMany(deps, listings),
     makeDirectory: folderMakeDirectory(deps, listings),
   }
@@ -46,13 +50,14 @@ function folderDeleteMany(deps: FolderFilesDeps): Methods['deleteMany'] {
     })
 }
 
-function folderUndelete(deps: FolderFilesDeps): Methods['undelete'] {
+function folderUndelete(deps: FolderFilesDeps, listings: ListingCache): Methods['undelete'] {
   const { clock } = deps
   const change = changerOf(deps)
 
-  return (name, files, { sinceMs, ...options } = {}) =>
+  return (name, files, { sinceMs, byVersion, ...options } = {}) =>
     change(name, options, async (folder, changeOptions) => {
       await commitPendingDeletions(clock, folder, changeOptions.signal)
+      if (byVersion) return await undeleteVersions({ clock, listings }, folder, files, changeOptions)
 
       const { nodes, state } = folder.state
       requireTime('sinceMs', sinceMs ?? 0)
@@ -67,6 +72,35 @@ function folderUndelete(deps: FolderFilesDeps): Methods['undelete'] {
 
       return { ...result, remaining }
     })
+}
+
+/** Restores deleted files by the IDs under which they are listed. */
+async function undeleteVersions(
+  { clock, listings }: Pick<FolderFilesDeps, 'clock'> & { listings: ListingCache },
+  folder: OpenFolder,
+  versions: readonly string[],
+  changeOptions: ChangeOptions & { signal: AbortSignal },
+): ReturnType<Methods['undelete']> {
+  const deleted = await deletedFiles(searchOf(folder, clock, changeOptions.signal), [])
+  const byVersion = new Map(deleted.map((deletion) => [versionIdOf(deletion.entry), deletion]))
+  const targets = new Targets(folder, listings)
+  const renamed: { file: string; storedAs: string }[] = []
+
+  const result = await applyAll(folder, versions, changeOptions, async (given) => {
+    const version = given.join('/')
+    const deletion = byVersion.get(version)
+    if (!deletion) throw new FoldersError('FOLDER_PATH_UNKNOWN', 'that version is not among the deleted files')
+
+    const { path, presentPath = path, entry } = deletion
+    const { names, isThere } = await freePlace(targets, presentPath.split('/'), entry)
+    const storedAs = names.join('/')
+    if (storedAs !== presentPath) renamed.push({ file: version, storedAs })
+
+    const copyOfMs = entry.isCopy && storedAs === presentPath ? entry.atMs : undefined
+    return isThere ? [] : [{ names, item: entry.item, before: null, copyOfMs }]
+  })
+
+  return { ...result, remaining: [], renamed }
 }
 
 function folderMoveMany(deps: FolderFilesDeps, listings: ListingCache): Methods['moveMany'] {

@@ -49,7 +49,7 @@ function folderMethods(deps: FolderMethodDeps): PeerFolders {
     status: folderStatus(deps),
     locks: folderLocks(deps),
     merge: folderMerge(deps),
-    ...folderHistory(deps),
+    ...folderHistory({ ...deps, listings }),
     ...folderSnapshots(deps),
     ...folderAccess(deps),
     ...folderChecks(deps, statusOf),

@@ -5,7 +5,6 @@ import { posix } from 'node:path'
 import { option } from '../../../advice/option.ts'
 import type { FolderChange } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
-import { Breaks } from '../../../base/breaks.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { timeOf } from '../../../core/units.ts'
@@ -16,20 +15,23 @@ import { changedSince } from '../../../folders/map/history.ts'
 import { withAncestors } from '../../../folders/map/moved-directories.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { changedSinceSnapshot } from '../../../folders/snapshots/compare.ts'
+import { versionIdOf } from '../../../folders/versions/identity.ts'
 import { commitPendingDeletions } from '../../findings/barrier.ts'
 import { requireFlag, requireTimeOrSnapshot } from '../../ground/folders/arguments.ts'
 import { type FolderFilesDeps, pathOf } from '../../ground/folders/files.ts'
 import { fileLimits } from '../../ground/folders/limits.ts'
+import type { ListingCache } from '../../ground/folders/listings.ts'
 import type { LockedDeps } from '../../ground/folders/locked.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireNoMount } from '../../mounts/places.ts'
 import type { OnlineDeps } from '../../node/online.ts'
+import { searchOf } from './chosen-version.ts'
 import { restoreCopy } from './locked-restore.ts'
-import { restoreInPlace } from './restore.ts'
+import { restoreInPlace, restoreVersionTo } from './restore.ts'
 
 type Deps = Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> &
   LockedDeps &
-  Pick<OnlineDeps, 'store' | 'environment'>
+  Pick<OnlineDeps, 'store' | 'environment'> & { listings: ListingCache }
 
 export function folderHistory(deps: Deps): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
   return {
@@ -51,11 +53,10 @@ function folderVersions({ clock, operations, needFolders }: Deps): PeerFolders['
 
       const { nodes, state } = handle.folder.state
       const names = pathOf(file)
-      const breaks = new Breaks(clock)
       const found = deleted
-        ? await deletedFiles({ nodes, top: state.top, pause: () => breaks.due({ signal }) }, names)
+        ? await deletedFiles(searchOf(handle.folder, clock, signal), names)
         : await historyWithBucket(nodes, state, { most: most ?? fileLimits.folderVersionsShown, names })
-      yield* found.slice(0, most).map(changeOf)
+      yield* found.slice(0, most).map(versionOf)
       if (incompleteError) throw incompleteError
     })
 }
@@ -80,11 +81,14 @@ function folderDiff({ clock, operations, needFolders }: Deps): PeerFolders['diff
 }
 
 function folderRestore(deps: Deps): PeerFolders['restore'] {
-  const { clock, operations, needFolders } = deps
+  const { clock, random, listings, operations, needFolders } = deps
 
   return (name, atMs, { file, output, ...options } = {}) =>
     operations.run(options, async (signal) => {
-      requireTimeOrSnapshot('atMs', atMs, options.snapshot)
+      const { version } = options
+      if (version === undefined) requireTimeOrSnapshot('atMs', atMs, options.snapshot)
+      else requireVersionAlone(atMs, options)
+
       const request = { ...options, names: pathOf(file), atMs: atMs ?? 0, signal }
       requireRestoreFlags({ ...options, output })
 
@@ -97,15 +101,26 @@ function folderRestore(deps: Deps): PeerFolders['restore'] {
         if (!mayGoOn) throw error
       }
 
-      if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
+      if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock, listings }, name, request)
 
       requireCopyFlags(options)
       await requireNoMount(deps, output)
-      return await restoreCopy(deps, name, { ...request, output })
+      if (version === undefined) return await restoreCopy(deps, name, { ...request, output })
+
+      return await restoreVersionTo({ folders: needFolders(), clock, random }, name, { ...request, version, output })
     })
 }
 
 type RestoreOptions = NonNullable<Parameters<PeerFolders['restore']>[2]>
+
+/** As with a snapshot, the time 0 is ignored. */
+function requireVersionAlone(atMs: number | undefined, { snapshot, locked, deletedOnly, undo }: RestoreOptions): void {
+  if (atMs || snapshot !== undefined || locked || deletedOnly || undo)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      advise`${option('version', '--version-id')} cannot be combined with a time, a snapshot, ${option('locked')} or ${option('deletedOnly')}`,
+    )
+}
 
 function requireRestoreFlags({ locked, affectedOnly, snapshot, output }: RestoreOptions): void {
   requireFlag('locked', locked)
@@ -189,6 +204,10 @@ async function snapshotsAfterPurge(
   })
 }
 
-export function changeOf({ what, atMs, sizeBytes, cid, ...change }: Change): FolderChange {
+function versionOf(change: Change): FolderChange {
+  return { ...changeOf(change), ...(change.entry && { version: versionIdOf(change.entry) }) }
+}
+
+export function changeOf({ what, atMs, sizeBytes, cid, entry: _entry, ...change }: Change): FolderChange {
   return { ...change, change: what, at: timeOf(atMs), size: sizeBytes, cid: cid?.toString() ?? null }
 }

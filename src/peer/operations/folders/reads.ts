@@ -4,6 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { zipOf } from '../../../content/files/read/zip.ts'
@@ -13,6 +14,7 @@ import type { Directory } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Item } from '../../../folders/types.ts'
+import { findVersion } from '../../../folders/versions/identity.ts'
 import type { Operations } from '../../ground/in-flight.ts'
 import type { Reading, Resolved } from '../../ground/reading/reading.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -43,9 +45,9 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
 }
 
 function statMethod({ operations, needFolders }: FolderReadsDeps): PeerFolders['stat'] {
-  return (name, file = '', { cid, ...options } = {}) =>
+  return (name, file = '', { cid, version, ...options } = {}) =>
     operations.run(options, async (signal) => {
-      const { item, below, space, name: entryName } = await locate(needFolders(), { name, file, cid }, signal)
+      const { item, below, space, name: entryName } = await locate(needFolders(), { name, file, cid, version }, signal)
       const about = { name: entryName, type: item.type, ...(space && { private: true }) }
 
       if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
@@ -54,9 +56,9 @@ function statMethod({ operations, needFolders }: FolderReadsDeps): PeerFolders['
 }
 
 function readMethod({ operations, reading, needFolders }: FolderReadsDeps): PeerFolders['read'] {
-  return (name, file, { cid, offset, length, ...options } = {}) =>
+  return (name, file, { cid, version, offset, length, ...options } = {}) =>
     operations.stream(options, async function* (signal) {
-      const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
+      const { item, space } = await locate(needFolders(), { name, file, cid, version }, signal)
       if (item.type !== 'file') throw notAFile(file, item.type)
 
       // Given `resolved`, `reading.stream` skips its own lookup, and only provides a reader for the blocks.
@@ -68,9 +70,9 @@ function readMethod({ operations, reading, needFolders }: FolderReadsDeps): Peer
 }
 
 function thumbnailMethod({ operations, thumbnails, needFolders }: FolderReadsDeps): PeerFolders['thumbnail'] {
-  return (name, file, { cid, size = 'small', ...options } = {}) =>
+  return (name, file, { cid, version, size = 'small', ...options } = {}) =>
     operations.stream(options, async function* (signal) {
-      const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
+      const { item, space } = await locate(needFolders(), { name, file, cid, version }, signal)
       if (item.type !== 'file') throw notAFile(file, item.type)
 
       yield await thumbnails.of({ cid: item.cid, space }, thumbnailSizeOf(size), { signal })
@@ -92,20 +94,29 @@ function zipMethod({ clock, operations, reading, needFolders }: FolderReadsDeps)
     })
 }
 
-/** The current entry at a path, or its version with this CID. Throws FOLDER_PATH_UNKNOWN, and errors from opening. */
+/** The current entry at a path, or its version with this CID or ID. Throws FOLDER_PATH_UNKNOWN, and errors from opening. */
 export async function locate(
   folders: AllFolders,
-  { name, file, cid }: { name: string; file: string; cid?: string | undefined },
+  { name, file, cid, version }: { name: string; file: string; cid?: string | undefined; version?: string | undefined },
   signal: AbortSignal,
 ): Promise<Located> {
   const names = file.split('/').filter((part) => part !== '' && part !== '.')
+  if (cid !== undefined && version !== undefined)
+    throw new NodeError('REQUEST_INVALID', 'give either the CID or the ID of a version')
+
+  const isCurrent = cid === undefined && version === undefined
+  const find = (folder: OpenFolder): Promise<Found | undefined> => {
+    if (version !== undefined) return versionWithId(folder, names, version)
+    return cid === undefined ? currentOf(folder, names) : versionOf(folder, names, cid)
+  }
+
   // A version never changes, so one that is known here needs no round trip to the other machines.
-  const isKnown = async (folder: OpenFolder) => cid !== undefined && (await versionOf(folder, names, cid)) !== undefined
+  const isKnown = async (folder: OpenFolder) => !isCurrent && (await find(folder).catch(unlessUnknown)) !== undefined
   using handle = await folders.read(name, signal, { isKnown })
   const { folder } = handle
 
-  if (cid === undefined) await folder.completeness.require(signal, names)
-  const found = cid === undefined ? await currentOf(folder, names) : await versionOf(folder, names, cid)
+  if (isCurrent) await folder.completeness.require(signal, names)
+  const found = await find(folder)
   if (!found) {
     const why = cid === undefined ? `there is no '${file}' in the folder now` : `'${file}' has no such version`
     throw new FoldersError('FOLDER_PATH_UNKNOWN', why)
@@ -120,6 +131,15 @@ type Found = Pick<Located, 'item' | 'below'>
 async function currentOf({ state: { nodes, state } }: OpenFolder, names: string[]): Promise<Found | undefined> {
   if (names.length === 0) return { item: { type: 'folder', mode: 0o755 }, below: state.top }
   return await nodes.shownAt(state.top, names)
+}
+
+function unlessUnknown(error: unknown): undefined {
+  if (codeOf(error) !== 'FOLDER_PATH_UNKNOWN') throw error
+}
+
+async function versionWithId({ state: { nodes, state } }: OpenFolder, names: string[], id: string): Promise<Found> {
+  const { entry } = await findVersion({ ...state, nodes }, id, names)
+  return { item: entry.item, below: undefined }
 }
 
 async function versionOf(folder: OpenFolder, names: string[], cid: string): Promise<Found | undefined> {

@@ -19,6 +19,8 @@ export interface RestoreTarget extends ChangeOptions, Pick<RestoreOptions, 'dele
   /** Ignored with `snapshot`. */
   atMs: number
   snapshot?: string | undefined
+  /** The version that the file is to get. `atMs` is then ignored. */
+  entry?: Entry | undefined
   /** With the snapshot of a mass change (such as the deletion of many files): undo only that change. */
   affectedOnly?: boolean | undefined
   signal: AbortSignal
@@ -27,11 +29,13 @@ export interface RestoreTarget extends ChangeOptions, Pick<RestoreOptions, 'dele
 /** The options of `FolderState.restore`. `kept` lists the paths that undoing a mass change leaves as they are. */
 type Restoring = RestoreOptions & ChangeOptions & { kept?: string[] }
 
-export function optionsOf(folders: AllFolders, folder: OpenFolder, request: RestoreTarget): Promise<Restoring> {
-  const { snapshot } = request
+export async function optionsOf(folders: AllFolders, folder: OpenFolder, request: RestoreTarget): Promise<Restoring> {
+  const { snapshot, entry, protectsRules, signal } = request
+  if (entry) return { entry, protectsRules, signal }
+
   return snapshot === undefined
-    ? optionsForTime(folders, folder, request)
-    : optionsForSnapshot(folder, snapshot, request)
+    ? await optionsForTime(folders, folder, request)
+    : await optionsForSnapshot(folder, snapshot, request)
 }
 
 async function optionsForSnapshot(

@@ -18,7 +18,8 @@ import { advise } from '../../../base/suggestions.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
-import { writeTo } from '../../../content/files/write/write.ts'
+import { requireNoClash } from '../../../content/files/write/clashes.ts'
+import { type WriteOptions, writeTo } from '../../../content/files/write/write.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import type { ChangeOptions } from '../../../folders/ignore/protection.ts'
@@ -30,12 +31,17 @@ import type { RestoreStep } from '../../../folders/map/restore-types.ts'
 import type { Directory, Entry } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { findVersion } from '../../../folders/versions/identity.ts'
 import { writable } from '../../ground/folders/files.ts'
 import { countWritten } from '../../ground/folders/left-out.ts'
 import { fileLimits } from '../../ground/folders/limits.ts'
+import type { ListingCache } from '../../ground/folders/listings.ts'
+import { chosenVersion, searchOf } from './chosen-version.ts'
 import { optionsOf, type RestoreTarget } from './restore-options.ts'
 
 export interface RestoreRequest extends RestoreTarget {
+  /** The ID of the version to restore. Without `names`, it goes to its own file. */
+  version?: string | undefined
   dryRun?: boolean | undefined
   skipUnavailable?: boolean | undefined
 }
@@ -45,18 +51,20 @@ type Report = Omit<RestoredFolder, 'name' | 'path' | 'note'>
 interface InPlaceDeps {
   folders: AllFolders
   clock: Clock
+  listings: ListingCache
 }
 
 export async function restoreInPlace(
-  { folders, clock }: InPlaceDeps,
+  deps: InPlaceDeps,
   typedName: string,
   request: RestoreRequest,
 ): Promise<RestoredFolder> {
-  const { names, dryRun, signal } = request
-  if (dryRun) return await preview(folders, typedName, request)
+  const { folders, clock } = deps
+  const { dryRun, signal } = request
+  if (dryRun) return await preview(deps, typedName, request)
 
-  const committed = await folders.write(typedName, signal, (folder) => commitRestore(folders, folder, request))
-  const { folder, topBefore, report } = committed
+  const committed = await folders.write(typedName, signal, (folder) => commitRestore(deps, folder, request))
+  const { folder, names, topBefore, report } = committed
 
   // Only a dry run lists the individual changes.
   const { changes: _changes, ...summary } = report
@@ -64,7 +72,7 @@ export async function restoreInPlace(
 
   const isDirectoryGone = names.length === 0 && (await folder.disk.wasRemoved?.())
   if (isDirectoryGone) {
-    const written = await recreateDirectory({ folders, clock }, folder, { typedName, signal })
+    const written = await recreateDirectory(deps, folder, { typedName, signal })
     return { ...restored, ...written }
   }
 
@@ -80,20 +88,34 @@ export async function restoreInPlace(
   return { ...restored, leftOut, files: Math.max(0, restored.files - leftOut.files) }
 }
 
+/** Adds the entry and the path of a version that is given by its ID. */
+async function resolved(deps: InPlaceDeps, folder: OpenFolder, request: RestoreRequest): Promise<RestoreRequest> {
+  const { version } = request
+  return version === undefined
+    ? request
+    : { ...request, ...(await chosenVersion(deps, folder, { ...request, version })) }
+}
+
+const fileOf = ({ entry, names }: RestoreRequest): Pick<Report, 'file'> => (entry ? { file: names.join('/') } : {})
+
 /** Reports what a restore would change. */
-async function preview(folders: AllFolders, typedName: string, request: RestoreRequest): Promise<RestoredFolder> {
-  const { names, atMs, signal } = request
-  using handle = await folders.read(typedName, signal)
+async function preview(deps: InPlaceDeps, typedName: string, given: RestoreRequest): Promise<RestoredFolder> {
+  const { folders } = deps
+  using handle = await folders.read(typedName, given.signal)
+  const request = await resolved(deps, handle.folder, given)
+  const { names, atMs } = request
 
   const restoreOptions = await optionsOf(folders, handle.folder, request)
   const { report } = await plan(handle.folder, names, atMs, restoreOptions)
-  return { ...placeOf(handle.folder, names), ...report, ...unchangedPathsOf(restoreOptions) }
+  return { ...placeOf(handle.folder, names), ...report, ...fileOf(request), ...unchangedPathsOf(restoreOptions) }
 }
 
 /** Changes the folder's state; its directory follows in the background. `topBefore` is the tree before the change. */
-async function commitRestore(folders: AllFolders, folder: OpenFolder, request: RestoreRequest) {
-  const { names, atMs, skipUnavailable, signal } = request
+async function commitRestore(deps: InPlaceDeps, folder: OpenFolder, given: RestoreRequest) {
+  const { folders } = deps
   const { state } = writable(folder)
+  const request = await resolved(deps, folder, given)
+  const { names, atMs, skipUnavailable, signal } = request
 
   const restoreOptions = await optionsOf(folders, folder, request)
   const { report, unavailablePaths } = await plan(folder, names, atMs, restoreOptions)
@@ -107,7 +129,12 @@ async function commitRestore(folders: AllFolders, folder: OpenFolder, request: R
 
   // `folder.kept` has the snapshots and the reports of mass changes. Refresh those: this restore may have undone one.
   await folder.kept.reports.current({ signal, isFresh: true })
-  return { folder, topBefore, report: { ...report, ...unchangedPathsOf(restoreOptions), files } }
+  return {
+    folder,
+    names,
+    topBefore,
+    report: { ...report, ...fileOf(request), ...unchangedPathsOf(restoreOptions), files },
+  }
 }
 
 /** Writes a removed directory again. Reopening resets the index, so missing files do not count as deleted. */
@@ -186,6 +213,22 @@ export async function restoreTo(
   return { name, path, files, ...gapsOf(stepsWithGaps) }
 }
 
+/** Writes one version to `output`. */
+export async function restoreVersionTo(
+  { folders, clock, random }: { folders: AllFolders; clock: Clock; random: Random },
+  name: string,
+  { version, names, output, signal }: Pick<RestoreRequest, 'names' | 'signal'> & { version: string; output: string },
+): Promise<RestoredFolder> {
+  using handle = await folders.read(name, signal)
+  const { state } = handle.folder
+  const { item } = (await findVersion(searchOf(handle.folder, clock, signal), version, names)).entry
+  await state.fetchDag(item.cid, { signal })
+
+  const attributesAt = async () => (item.type === 'file' ? { mode: item.mode & 0o777, mtimeMs: item.mtimeMs } : {})
+  const { path, files } = await writeCopy({ reader: state.reader, random }, item.cid, output, { attributesAt, signal })
+  return { name, path, files }
+}
+
 interface ContentSource {
   reader: BlockReader
   nodes: Nodes
@@ -201,14 +244,25 @@ export async function writeDirectory(
   const { cid } = await resolvePath(reader, { root: top.unixfsRoot, path: names }, { signal })
   await fetchDag?.(cid)
 
-  const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
-  return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
+  return await writeCopy({ reader, random }, cid, output, { attributesAt: attributesBelow(nodes, top, names), signal })
+}
+
+async function writeCopy(
+  { reader, random }: Pick<ContentSource, 'reader' | 'random'>,
+  cid: CID,
+  output: string,
+  options: Pick<WriteOptions, 'attributesAt' | 'signal'>,
+): Promise<{ path: string; files: number }> {
+  try {
+    await requireNoClash({ reader, root: cid }, output, options)
+    return await writeTo({ reader, random }, cid, output, { ...options, preserveMode: true, preserveMtime: true })
+  } catch (error) {
     if (codeOf(error) !== 'TARGET_EXISTS') throw error
     throw new FilesError(
       'TARGET_EXISTS',
       advise`'${output}' has other content already; choose a new path for ${option('output', '-o')}`,
     )
-  })
+  }
 }
 
 /** Computes a restore without applying it. `unavailablePaths` are those whose content no reachable machine has. */

@@ -17,6 +17,7 @@ import { isWithin } from '../../../content/files/write/names.ts'
 import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import { savedRulesOf } from '../../../folders/ignore/ignored-paths.ts'
 import { RuleCache } from '../../../folders/state/rule-cache.ts'
+import { findVersion } from '../../../folders/versions/identity.ts'
 import {
   contentsOf,
   type DescribeOptions,
@@ -55,9 +56,11 @@ export interface Admitted extends Disposable {
   name?: string | undefined
   /** Set for a snapshot of a local path. */
   omissions?: Omissions | undefined
+  /** The ID of the version that is meant, of a file in a folder. */
+  version?: string | undefined
 }
 
-interface AdmitOptions extends ArgumentOptions, LongOptions {
+interface AdmitOptions extends ArgumentOptions, LongOptions, Pick<Admitted, 'version'> {
   /** How a path outside shared folders is stored: as `add` does, or like `send` with hidden files, modes and times. */
   snapshot: 'as add' | 'as send' | 'never'
 }
@@ -109,11 +112,13 @@ export class SharingGate {
   /** Turns an argument into a REF. Throws as `meaningOf` does. */
   async admit(given: string, options: AdmitOptions): Promise<Admitted> {
     const meaning = await meaningOf(this.#deps, given, options)
+    const { version } = options
+    if (meaning.kind === 'files' && version !== undefined) throw hasNoVersions(given)
     if (meaning.kind === 'files') return await this.#snapshot(meaning.outgoing, options)
 
     const { ref, folder } = meaning
     const name = folder === undefined ? undefined : basename(resolve(options.cwd ?? '', given))
-    return { ref, folder, name, [Symbol.dispose]: () => {} }
+    return { ref, folder, name, version, [Symbol.dispose]: () => {} }
   }
 
   async #snapshot(
@@ -159,7 +164,7 @@ export class SharingGate {
    * except with `isForTakedown`, which only computes CIDs.
    */
   read<T>(
-    { ref, folder, omissions, source }: Pick<Admitted, 'ref' | 'folder' | 'omissions'> & GivenRef,
+    { ref, folder, omissions, version, source }: Pick<Admitted, 'ref' | 'folder' | 'omissions' | 'version'> & GivenRef,
     {
       restrict: outer = (resolvers) => resolvers,
       opensPrivate = () => true,
@@ -190,6 +195,8 @@ export class SharingGate {
       await using writer = isForTakedown ? discardingWriter : store.writer(lease)
 
       if (foundFolder === undefined) {
+        if (version !== undefined) throw hasNoVersions(ref)
+
         const select: Passage['select'] = async ({ reader = content } = {}) => {
           const { cid, type } = await resolvePath(reader, resolved, { signal })
           const describe: Selected['describe'] = (how) =>
@@ -205,11 +212,24 @@ export class SharingGate {
         await takedowns?.movedPlaces.follow({ source: foundFolder, folderIds: given.source?.folderIds }, view)
         guard?.requireGiven(given)
 
+        if (version !== undefined) return await this.#selectVersion(foundFolder, view, resolved.path, version)
         return await this.#selectInFolder(foundFolder, view, { content, resolved, writer, signal }, how)
       }
       return await work({ content, resolved, given, isInFolder: true, writer, signal, select })
     }
     return reading.run(ref, 'link', { ...options, restrict }, pass)
+  }
+
+  async #selectVersion(folder: string, view: FolderView, typed: readonly string[], version: string): Promise<Selected> {
+    const path = await storedFormOf(view, typed)
+    const search = { ...this.#deps.folders()?.get(folder)?.state.state, nodes: view.nodes, top: view.top }
+    const { entry, names } = await findVersion(search, version, path === '' ? [] : path.split('/'))
+    if (path === '')
+      throw new NodeError('REQUEST_INVALID', `give the path of the file, as in '${folder}/${names.join('/')}'`)
+    if (view.ignores(path, false)) throw isIgnored(folder, path)
+
+    const { cid, type } = entry.item
+    return { cid, type: type === 'file' ? 'file' : 'symlink', describe: async () => undefined }
   }
 
   async #selectInFolder(
@@ -225,8 +245,7 @@ export class SharingGate {
     const found = await resolvePath(content, { root, path: names }, { signal })
     const shown = path === '' ? { below: view.top } : await view.nodes.shownAt(view.top, names)
     if (!shown) throw new FilesError('PATH_NOT_FOUND', `the folder '${folder}' has no '${path}'`)
-    if (path !== '' && view.ignores(path, found.type === 'directory'))
-      throw new FilesError('PATH_NOT_FOUND', `the folder '${folder}' ignores '${path}', so it is not given to others`)
+    if (path !== '' && view.ignores(path, found.type === 'directory')) throw isIgnored(folder, path)
 
     const dropped = noOmissions()
     const filtered = await this.#filter.filtered({ view, writer, dropsHidden, omissions: dropped }, shown.below, path)
@@ -273,6 +292,14 @@ export class SharingGate {
 
     return await omissionsIn(await outgoingAt(this.#deps, directory), { signal })
   }
+}
+
+function isIgnored(folder: string, path: string): FilesError {
+  return new FilesError('PATH_NOT_FOUND', `the folder '${folder}' ignores '${path}', so it is not given to others`)
+}
+
+function hasNoVersions(given: string): NodeError {
+  return new NodeError('REQUEST_INVALID', `'${given}' is not in a shared folder, so it has no versions`)
 }
 
 /** A typed path in the Unicode form in which the map has it. */

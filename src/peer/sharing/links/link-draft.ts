@@ -25,13 +25,14 @@ interface DraftDeps {
 export async function draftLink(
   { clock, random, activeLinkCount }: DraftDeps,
   ref: string,
-  { password, name, asItIsNow = false, upload, maxSize, ...options }: LinkOptions,
+  { password, name, asItIsNow = false, version, upload, maxSize, ...options }: LinkOptions,
 ): Promise<Link> {
   const madeMs = Math.floor(clock.nowMs())
   const defaultExpiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined
   const { expiresMs = defaultExpiresMs } = options
 
-  const isFixedUpload = upload && asItIsNow
+  const isFixed = asItIsNow || version !== undefined
+  const isFixedUpload = upload && isFixed
   const isLimitedDownload = !upload && maxSize !== undefined
   if (isFixedUpload || isLimitedDownload)
     throw new NodeError(
@@ -47,7 +48,7 @@ export async function draftLink(
       advise`there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
     )
 
-  const follows = !upload && !asItIsNow && !parseCidRef(ref)
+  const follows = !upload && !isFixed && !parseCidRef(ref)
   return {
     secret: newSecret(random),
     ref,

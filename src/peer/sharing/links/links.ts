@@ -77,9 +77,9 @@ export class Links extends WakeableWorker implements PeerLinks {
   create: PeerLinks['create'] = (given, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { opening: reachability, gate, clock, random } = this.#deps
-      const { cwd, hidden, onProgress } = options
+      const { cwd, hidden, version, onProgress } = options
 
-      const terms = { cwd, hidden, snapshot: snapshotFor(options), signal, onProgress }
+      const terms = { cwd, hidden, version, snapshot: snapshotFor(options), signal, onProgress }
       using argument = await gate.admit(given, terms)
       // A snapshot is in the store now, and stays there even if no link is made of it.
       const isSnapshot = argument.omissions !== undefined
