@@ -121,6 +121,8 @@ test('one command restores files that were deleted by mistake, and every version
   const output = program.path('second')
   done(await anna.run('folder', 'restore', 'photos', 'sub/a', '--at', String(second!.at), '-o', output))
   assert.equal(await readFile(output, 'utf8'), 'second')
+  done(await anna.run('folder', 'restore', 'photos', '--version-id', String(second!.version), '-o', `${output} by ID`))
+  assert.equal(await readFile(`${output} by ID`, 'utf8'), 'second')
   assert.equal(Number(done(await anna.run('folder', 'purge', 'photos', 'sub')).versions) > 0, true)
   assert.equal((await anna.run('folder', 'versions', 'photos', 'sub/a')).lines.length, 1)
 })

@@ -261,8 +261,18 @@ test("a member opens a stranger's name only by choice, and follows it; a ticket 
   await toList('followed')
   await sees('Current')
   await check('followed')
+  const [followed] = await Array.fromAsync(peer.follows.list())
   await press('Stop following')
   await sees('Nothing is followed')
+
+  await peer.pinAdd(followed.name, { follow: true, public: true })
+  await page.locator('.list a').click()
+  await press(/^Remove$/)
+  await sees('Following ends too')
+  await check('remove')
+  await press('Stop following and remove')
+  await page.getByRole('heading', { name: 'Content' }).waitFor()
+  assert.deepEqual([await Array.fromAsync(peer.follows.list()), (await peer.overview.content()).total], [[], 0])
 
   const sent = await writeTree(path('wedding'), { 'speech.txt': 'Dear friends' })
   const sending = author.send(sent, { password: 'cake' })[Symbol.asyncIterator]()

@@ -109,13 +109,12 @@ export function RemoveDialog({ pin, onClose }) {
   const action = hasTrash ? 'Move to the trash' : 'Remove for good'
 
   const remove = async () => {
-    for (const { path } of follows) await ask('follow/rm', { path })
-
     const { final, note } = await ask('pin/rm', { ref: pin.cid }).catch((error) => explainNamed(error, pin))
+    if (follows.length > 0) await stopFollowing(follows, pin)
     if (revokes) for (const { url } of links) await ask('link/rm', { link: url })
 
     const undo = { text: 'Undo', run: () => ask('pin/restore', { ref: pin.cid }) }
-    say(note ? sentence(note) : `Removed ${name}`, final ? {} : { action: undo })
+    say(note && follows.length === 0 ? sentence(note) : `Removed ${name}`, final ? {} : { action: undo })
     go(to('content'))
   }
 
@@ -132,6 +131,17 @@ export function RemoveDialog({ pin, onClose }) {
       <div class="buttons"><${Act} class="danger" disabled=${isLoading || isLoadingFollows} run=${remove}>${follows.length > 0 ? 'Stop following and remove' : action}<//></div>
     <//>
   `
+}
+
+/**
+ * Runs after the removal, which may be refused. A follow may have pinned the content again by then.
+ * @type {(follows: { path: string }[], pin: Props['pin']) => Promise<void>}
+ */
+async function stopFollowing(follows, { cid }) {
+  for (const { path } of follows) await ask('follow/rm', { path })
+
+  const { total } = await ask('content', { cid })
+  if (total > 0) await ask('pin/rm', { ref: cid })
 }
 
 /** @param {{ path: string }[]} follows */
