@@ -168,6 +168,7 @@ export type Selection = TypeOf<typeof selection>
 
 type Bytes = AsyncIterable<Uint8Array>
 
+const defaultLabel = optional(text('without `label`: a label that is used only if the pin has none yet'))
 const uploadedName = optional(
   text("the directory's own name, by which shared folders and potluck's home directory are recognized"),
 )
@@ -187,6 +188,7 @@ export const contentOperations = {
     body: 'path',
     options: {
       ...pinning,
+      defaultLabel,
       expiresWith: optional(
         text('a name that will point to the content: it must not be a folder, and an expiry does not wait for it'),
       ),
@@ -208,7 +210,7 @@ export const contentOperations = {
     allows: 'write',
     positional: packedFiles,
     body: 'files',
-    options: { name: uploadedName, label: pinning.label },
+    options: { name: uploadedName, label: pinning.label, defaultLabel },
     result: addResult,
   }),
   addFilesPreview: operation({
@@ -230,6 +232,7 @@ export const contentOperations = {
         path('output path; the library defaults to the last segment of the REF, in the working directory'),
       ),
       overwrite: optional(flag('replace existing files whose content differs; otherwise they cause an error')),
+      exclusive: optional(flag('fail before writing if `output` has anything but a part of this content')),
       delete: optional(flag('delete unmodified files written by an earlier `get` that the source no longer has')),
       since: optional(cidText('the REF that the output directory has now; only what differs is written or deleted')),
       preserveMode: optional(flag('restore stored permissions; default: only for a ticket')),
