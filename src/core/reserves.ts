@@ -1,5 +1,5 @@
 // The reserves: the free space that each kind of write must leave on a disk. As a disk fills, the writes with the
-// largest reserve stop first. Only content/store/disk-space.ts compares them with the free space.
+// largest reserve stop first. No other file compares them with the free space. Pure.
 
 import { MiB } from '../base/quantities.ts'
 
@@ -31,3 +31,49 @@ export const reserves = {
    */
   homeFileBytes: 8 * MiB,
 } as const
+
+export interface DiskSpace {
+  freeBytes: number
+  totalBytes: number
+  /**
+   * For a sum over several disks: how many of the free bytes belong to their reserves, the space meant to stay free.
+   */
+  reserveBytes?: number
+}
+
+/** The space that content leaves free, unless it has a `reserve` of its own kind. */
+export function reserveOf(
+  { totalBytes, reserveBytes }: DiskSpace,
+  { part, bytesMax }: Reserve = reserves.content,
+): number {
+  return reserveBytes ?? Math.min(bytesMax, Math.ceil(totalBytes * part))
+}
+
+/** The free bytes beyond the reserve. */
+export function spareOf(space: DiskSpace, reserve?: Reserve): number {
+  return Math.max(0, space.freeBytes - reserveOf(space, reserve))
+}
+
+/** Also false for no bytes, if the reserve has been touched. */
+export function fitsBesideReserve(space: DiskSpace, neededBytes: number): boolean {
+  return space.freeBytes - neededBytes >= reserveOf(space)
+}
+
+/** What is lacking if this much is to leave twice the reserve; zero or less if nothing. */
+export function lackingForStranger(space: DiskSpace, neededBytes: number): number {
+  return neededBytes + reserveOf(space) - spareOf(space)
+}
+
+/**
+ * Converts a `statfs` result to bytes. Its unit is `frsize`. `bsize` is only a fallback for a file system that gives
+ * none, because it is too large on Docker Desktop's bind mounts.
+ */
+export function spaceOf({
+  bavail,
+  blocks,
+  bsize,
+  frsize,
+}: Record<'bavail' | 'blocks' | 'bsize' | 'frsize', number>): DiskSpace {
+  const unitBytes = frsize || bsize
+  return { freeBytes: bavail * unitBytes, totalBytes: blocks * unitBytes }
+}

@@ -1,9 +1,9 @@
 // Decides whether space is short, and when the next garbage collection is due. collection-scheduler.ts acts on it.
 // Pure.
 import { limits } from '../../core/limits.ts'
+import type { DiskSpace } from '../../core/reserves.ts'
 import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
-import type { DiskSpace } from './disk-space.ts'
 import type { Garbage } from './garbage.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 

@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import * as diskAdvice from '../../advice/disks.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
 import { advise } from '../../base/suggestions.ts'
-import { spaceOf } from './disk-space.ts'
+import { spaceOf } from '../../core/reserves.ts'
 
 export type StoreErrorCode =
   | 'NOT_FOUND'

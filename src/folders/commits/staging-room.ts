@@ -2,9 +2,8 @@
 // being fetched for staging, counts as used.
 
 import type { Clock } from '../../base/clock.ts'
-import { spareOf } from '../../content/store/disk-space.ts'
 import type { HeldBytes } from '../../core/ports.ts'
-import { reserves } from '../../core/reserves.ts'
+import { reserves, spareOf } from '../../core/reserves.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 
 interface Deps {

@@ -1,9 +1,10 @@
 // Selects the dependencies that an online peer passes to its components and to its folders.
 import { measureDag } from '../../content/files/read/dag.ts'
 import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
-import { spaceFor, spareOf } from '../../content/store/disk-space.ts'
+import { spaceFor } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { PendingWrites } from '../../core/pending-writes.ts'
+import { spareOf } from '../../core/reserves.ts'
 import { publicHttps } from '../../network/p2p/public-https.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { removable as removableOnFullDisk } from '../home/reserve.ts'

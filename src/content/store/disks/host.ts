@@ -1,7 +1,8 @@
 // What a store needs from the machine in order to use several disks. The real implementation is in system-host.ts, the
 // simulated one in memory-host.ts. docs/internals/formats.md describes the stored forms.
+
+import type { DiskSpace } from '../../../core/reserves.ts'
 import type { BlockFiles } from '../block-files.ts'
-import type { DiskSpace } from '../disk-space.ts'
 
 /** Where the files of a disk are. */
 export interface DiskPlace {

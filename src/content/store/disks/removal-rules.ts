@@ -2,8 +2,8 @@
 // registry lists afterwards. Nothing here changes the store.
 import * as diskAdvice from '../../../advice/disks.ts'
 import { advise } from '../../../base/suggestions.ts'
+import { spareOf } from '../../../core/reserves.ts'
 import { formatSize } from '../../../core/units.ts'
-import { spareOf } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
 import { withOffers, withoutRemoval } from './adding.ts'
 import type { StoreDisk } from './disk.ts'

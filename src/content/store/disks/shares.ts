@@ -1,5 +1,5 @@
 // How much room each disk has, and which one gets the next file. Pure.
-import { type DiskSpace, spareOf } from '../disk-space.ts'
+import { type DiskSpace, spareOf } from '../../../core/reserves.ts'
 import type { Volume } from './host.ts'
 
 export interface Usage {

@@ -1,5 +1,5 @@
 // The home directory of a simulated machine. Its settings and secrets are rows of a simulated table.
-import type { DiskSpace } from '../../../content/store/disk-space.ts'
+import type { DiskSpace } from '../../../core/reserves.ts'
 import { Home } from '../../../peer/home/home.ts'
 import type { MachinePorts } from '../cluster.ts'
 

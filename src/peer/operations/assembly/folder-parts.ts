@@ -1,6 +1,6 @@
 // Assembles a peer's folder operations, and the components through which programs and devices reach its folders.
 import type { Peer, PeerFolders } from '../../../api/operations.ts'
-import type { DiskSpace } from '../../../content/store/disk-space.ts'
+import type { DiskSpace } from '../../../core/reserves.ts'
 import { AccessKeys } from '../../access-keys/access-keys.ts'
 import { ServedFolders } from '../../buckets/folders.ts'
 import { Uploads } from '../../buckets/uploads.ts'

@@ -1,9 +1,9 @@
 // Ends the fetch of a followed name's version on all disks, once it no longer fits on one of them. The rule for that is
 // in content/store/room.ts.
 import { PinsError } from '../../../content/pins/errors.ts'
-import type { DiskSpace } from '../../../content/store/disk-space.ts'
 import type { DiskRoom } from '../../../content/store/room.ts'
 import type { BeforeWrite } from '../../../core/ports.ts'
+import type { DiskSpace } from '../../../core/reserves.ts'
 
 /** Guards all writes of one version. */
 export class ReserveWatch {
