@@ -10,15 +10,19 @@
 // lost-bytes.ts works out how much space stays reserved for repairs.
 
 import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
+import { isShortage } from '../../core/claims.ts'
 import type { HeldCount, Lease } from '../../core/ports.ts'
+import { formatSize } from '../../core/units.ts'
 import type { Custody } from './custody/custody.ts'
+import { PinsError } from './errors.ts'
 import type { Holdings } from './holder/holdings.ts'
 import type { Locks } from './locks/locks.ts'
 import { LostBytes, type RunningFetch } from './lost-bytes.ts'
 import type { PinsDeps } from './ports.ts'
 
-type RoomDeps = Pick<PinsDeps, 'store' | 'diskFreeBytes' | 'storedBytes' | 'onReleased'> & {
+type RoomDeps = Pick<PinsDeps, 'store' | 'claims' | 'diskFreeBytes' | 'storedBytes' | 'onReleased'> & {
   holdings: Holdings
   custody?: Custody
   locks?: Locks
@@ -133,10 +137,23 @@ export class HolderSpace {
     return this.#deps.storedBytes?.()
   }
 
-  /** With `neededBytes`, blocks in a grace period yield their space if necessary. Without, they count as free. */
-  async diskFreeBytes(neededBytes?: number): Promise<number> {
+  /** Blocks in a grace period count as free. */
+  async diskFreeBytes(): Promise<number> {
     // Without a measurement no limit applies, and the write itself fails on a full disk.
-    return (await this.#deps.diskFreeBytes?.(neededBytes).catch(() => undefined)) ?? Number.POSITIVE_INFINITY
+    return (await this.#deps.diskFreeBytes?.().catch(() => undefined)) ?? Number.POSITIVE_INFINITY
+  }
+
+  /** Reserves disk space, waiting for other downloads if the blocks do not fit beside them. Throws NO_ROOM. */
+  async claimDisk(
+    absentBytes: () => number,
+    { onDiskFull, signal }: Abortable & { onDiskFull?: (neededBytes: number) => void },
+  ): Promise<Disposable | undefined> {
+    const answer = await this.#deps.claims?.claim('replica', { exactBytes: absentBytes }, { signal })
+    if (!answer || !isShortage(answer)) return answer
+
+    onDiskFull?.(answer.neededBytes)
+    const [needed, free] = [answer.neededBytes, answer.spareBytes].map((bytes) => formatSize(bytes))
+    throw new PinsError('NO_ROOM', `the copy needs ${needed} more, and the disk has ${free} free`)
   }
 
   verdict(needBytes: number): Verdict {

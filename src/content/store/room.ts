@@ -1,5 +1,5 @@
 // The one owner of what may give way to what on the store's disks. Only blocks in a grace period (grace.ts) and garbage
-// ever yield, and only when something needs their space.
+// ever yield, and only when something needs their space. Content of a known size asks through claims.ts.
 //
 //   Writer                           What yields to it                 What it leaves free
 //   the user's own, and a replica    all of that                       its reserve (core/reserves.ts), if it has one
@@ -9,12 +9,12 @@
 
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
-import { PendingWrites } from '../../core/pending-writes.ts'
 import type { BeforeWrite, LeftBytes } from '../../core/ports.ts'
 import { type DiskSpace, lackingForStranger, spareOf } from '../../core/reserves.ts'
 import type { Counts } from './block-totals.ts'
 import type { Grace, GraceKind } from './grace.ts'
 import { storeLimits } from './limits.ts'
+import { PendingWrites } from './pending-writes.ts'
 
 interface DiskRoomDeps {
   grace: Pick<Grace, 'isEmpty' | 'bytes' | 'end' | 'detachFromLeases'>

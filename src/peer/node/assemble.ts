@@ -14,7 +14,7 @@ import { Names } from '../../content/records/names.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Aliases } from '../../content/store/aliases.ts'
 import type { GcRoots } from '../../content/store/gc-roots.ts'
-import type { PendingWrites } from '../../core/pending-writes.ts'
+import type { RoomClaims } from '../../core/claims.ts'
 import type { BlockStore, Dht, FindProviders, HttpsGet, LinksOf, Table, TransactionalTable } from '../../core/ports.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
@@ -43,8 +43,8 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   store: PinsDeps['store'] & { readonly aliases: Aliases }
   envelopes: Envelopes
   /** The free bytes on the store's disks, less the reserve. */
-  diskFreeBytes?: (neededBytes?: number) => Promise<number>
-  pendingWrites?: PendingWrites
+  diskFreeBytes?: () => Promise<number>
+  claims?: RoomClaims
   storedBytes?: () => number
   /** The store plus the blocks that can be read outside it. It has nothing to do with `circles.readable`. */
   readable?: BlockStore
@@ -220,7 +220,7 @@ function storagePorts(ports: Ports): StoragePorts {
     measure: ports.measure,
     onReleased: ports.onReleased,
     diskFreeBytes: ports.diskFreeBytes,
-    pendingWrites: ports.pendingWrites,
+    claims: ports.claims,
     storedBytes: ports.storedBytes,
     lockTable: ports.lockTable,
     copyLog: ports.copyLog,

@@ -1,9 +1,10 @@
 // Selects the dependencies that an online peer passes to its components and to its folders.
 import { measureDag } from '../../content/files/read/dag.ts'
+import { Claims } from '../../content/store/claims.ts'
 import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
-import { spaceFor } from '../../content/store/disk-space.ts'
+import { blockSpace, spaceFor } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
-import type { PendingWrites } from '../../core/pending-writes.ts'
+import type { RoomClaims } from '../../core/claims.ts'
 import { spareOf } from '../../core/reserves.ts'
 import { publicHttps } from '../../network/p2p/public-https.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
@@ -17,15 +18,15 @@ import { rootsOf } from './roots.ts'
 
 /** The disk space accounting that folders, buckets and replicas share. */
 interface SpacePorts {
-  diskFreeBytes: (neededBytes?: number) => Promise<number>
-  pendingWrites: PendingWrites
+  diskFreeBytes: () => Promise<number>
+  claims: RoomClaims
   onReleased: () => void
 }
 
-export function spacePorts({ home, store }: OnlinePorts, collections: CollectionScheduler): SpacePorts {
+export function spacePorts({ home, store, clock, log }: OnlinePorts, collections: CollectionScheduler): SpacePorts {
   return {
-    diskFreeBytes: async (neededBytes) => spareOf(await spaceFor({ home, store }, neededBytes)),
-    pendingWrites: store.room.pending,
+    diskFreeBytes: async () => spareOf(await spaceFor({ home, store })),
+    claims: new Claims({ space: () => blockSpace({ home, store }), store, clock, log }),
     onReleased: () => collections.soon(),
   }
 }
@@ -51,7 +52,7 @@ export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePo
     https: publicHttps(),
     measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
     diskFreeBytes: space.diskFreeBytes,
-    pendingWrites: space.pendingWrites,
+    claims: space.claims,
     onReleased: space.onReleased,
     storedBytes: () => store.usage().bytes,
 
@@ -70,7 +71,7 @@ export function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePo
 
 export function folderPorts(
   deps: OnlinePorts,
-  { pendingWrites, onReleased }: SpacePorts,
+  { claims, onReleased }: SpacePorts,
   { settings, staging }: Pick<FoldersPorts, 'settings' | 'staging'>,
 ): FoldersPorts {
   return {
@@ -78,7 +79,7 @@ export function folderPorts(
     store: deps.store,
     openDisk: deps.openDisk,
     requireDirectory: deps.requireDirectory,
-    pendingWrites,
+    claims,
     onReleased,
     settings,
     staging,

@@ -5,7 +5,6 @@ import { mkdirSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
-import { PendingWrites } from '../../../src/core/pending-writes.ts'
 import { bytesOf, Cluster, digest, Machine, MiB } from '../../twins/cluster.ts'
 import { needsRoot, withSmallDisk } from '../../twins/small-disk.ts'
 
@@ -101,10 +100,3 @@ test('a write that fits after eviction displaces the unpinned write', needsRoot,
     assert.equal(size, 50 * MiB)
   }),
 )
-
-test("a stranger's pending claim does not count against the user", () => {
-  const pending = new PendingWrites()
-  using _own = pending.add(1)
-  using _strangers = pending.add(2, 'stranger')
-  assert.deepEqual([pending.bytes, pending.strangerBytes], [1, 2])
-})

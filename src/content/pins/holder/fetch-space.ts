@@ -27,7 +27,7 @@ interface FetchSpaceParts {
 /** True for a new copy of a followed name's version. A repair is not limited, as its space was granted before. */
 export const isStrangersCopy = ({ pin, wasHeld }: Replica): boolean => !wasHeld && isOnlyFollowed(pin)
 
-const noRoomForStranger = (): PinsError =>
+export const noRoomForStranger = (): PinsError =>
   new PinsError('NO_ROOM', 'the copy of a followed name does not fit on the disk beside twice the reserve')
 
 /** Throws NO_ROOM if such a copy would take disk space that the user needs. */

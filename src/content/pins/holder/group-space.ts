@@ -1,16 +1,16 @@
 // Makes room for the blocks of a group (fetch-group.ts), both on the disk and within the capacity that this machine
 // gives to the cluster.
+
 import type { CID } from 'multiformats/cid'
+import { isShortage } from '../../../core/claims.ts'
 import type { Lease } from '../../../core/ports.ts'
-import { formatSize } from '../../../core/units.ts'
 import type { Context } from '../context.ts'
-import { PinsError } from '../errors.ts'
 import { bytesOf } from '../groups/manifest.ts'
 import type { Entry } from '../ports.ts'
 import type { Reservation } from '../room.ts'
 import type { Attempt } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
-import { isStrangersCopy, requireStrangerFits } from './fetch-space.ts'
+import { isStrangersCopy, noRoomForStranger } from './fetch-space.ts'
 
 /**
  * Releases the blocks that the revision `root` has dropped, since the new blocks may not fit otherwise. The dropped
@@ -24,34 +24,19 @@ export async function releaseDroppedBlocks({ holdings, room }: Context, replica:
   room.collect()
 }
 
-/** Reserves disk space, waiting for other downloads if the blocks do not fit beside them. Throws NO_ROOM. */
+/** Throws NO_ROOM. */
 export async function claimDisk(
-  deps: Context,
+  { room, claims }: Context,
   attempt: Attempt,
   absentBytes: () => number,
 ): Promise<Disposable | undefined> {
-  const { room, pendingWrites } = deps
+  const { replica, signal } = attempt
+  const onDiskFull = (neededBytes: number): void => attempt.onDiskFull(neededBytes)
+  if (!isStrangersCopy(replica)) return await room.claimDisk(absentBytes, { onDiskFull, signal })
 
-  // The need is computed again after each wait, since another download may have brought some of the blocks.
-  for (let bytes = absentBytes(); bytes > 0; bytes = absentBytes()) {
-    if (isStrangersCopy(attempt.replica)) {
-      await requireStrangerFits(deps, bytes + (pendingWrites?.strangerBytes ?? 0))
-      return pendingWrites?.add(bytes, 'stranger')
-    }
-
-    const diskBytes = await room.diskFreeBytes(bytes)
-    if (bytes > diskBytes) {
-      attempt.onDiskFull(bytes)
-      throw new PinsError(
-        'NO_ROOM',
-        `the copy needs ${formatSize(bytes)} more, and the disk has ${formatSize(diskBytes)} free`,
-      )
-    }
-
-    if (!pendingWrites || bytes + pendingWrites.bytes <= diskBytes) return pendingWrites?.add(bytes)
-    await pendingWrites.nextEnd(attempt)
-  }
-  return undefined
+  const answer = await claims?.claim('stranger', { exactBytes: absentBytes })
+  if (answer && isShortage(answer)) throw noRoomForStranger()
+  return answer
 }
 
 /** Reserves capacity. A repair needs none, nor does a preferred replica, whose content this machine keeps anyway. */

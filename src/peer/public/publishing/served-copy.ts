@@ -6,10 +6,8 @@ import { Breaks } from '../../../base/breaks.ts'
 import { logged } from '../../../base/failures.ts'
 import { PinsError } from '../../../content/pins/errors.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
-import { spaceFor } from '../../../content/store/disk-space.ts'
 import type { HeldCount, Lease } from '../../../core/ports.ts'
 import { prefixed } from '../../../core/prefixed.ts'
-import { spareOf } from '../../../core/reserves.ts'
 import { formatSize } from '../../../core/units.ts'
 import type { Announcer } from '../../../network/routing/announcer.ts'
 import { clearTable } from '../../home/change.ts'
@@ -159,7 +157,7 @@ export class ServedCopies {
     const neededBytes = stored.isWhole ? 0 : await this.#missingBytes(cid, stored.storedBytes, signal)
     using lease = store.lease(`publish ${cid}`, { isHeld: true })
     using reservation = this.#reserveCapacity(id, neededBytes, lease)
-    using _claim = neededBytes > 0 ? await this.#reserveDisk(neededBytes) : undefined
+    using _claim = await online.components.pins.claimDisk(neededBytes, { signal })
 
     await using session = online.components.exchange.session(cid, lease, { background: true, signal })
     await session.fetchDag(cid, { linksOf: publicLinks, copiesReferences: true, signal })
@@ -187,16 +185,6 @@ export class ServedCopies {
 
     const needed = formatSize(neededBytes)
     throw new PinsError('NO_ROOM', `its capacity of ${formatSize(capacity)} has no room for another ${needed}`)
-  }
-
-  /** Throws NO_ROOM. */
-  async #reserveDisk(neededBytes: number): Promise<Disposable> {
-    const { pending } = this.#deps.store.room
-    const spareBytes = spareOf(await spaceFor(this.#deps, pending.bytes + neededBytes))
-    if (pending.bytes + neededBytes > spareBytes)
-      throw new PinsError('NO_ROOM', `its disk has no room for another ${formatSize(neededBytes)}`)
-
-    return pending.add(neededBytes)
   }
 
   /** True while the content is pinned and no holder has it. Repair then needs this copy. */

@@ -72,7 +72,7 @@ test('a member without room says so, and serves once it has room', async (t) => 
 
   const space = t.mock.method(storeOf(edge).disks, 'space', async () => ({ freeBytes: 0, totalBytes: 1e9 }))
   await edge.peer.config('capacity', '0')
-  await eventually('the disk is named', async () => /its disk has no room/.test((await jobProblems(edge))[0]?.message))
+  await eventually('the disk is named', async () => /the disk has .* free/.test((await jobProblems(edge))[0]?.message))
 
   space.mock.restore()
   assert.equal((await anna.peer.publish(large.cid)).servers.length, 2)
