@@ -1,7 +1,9 @@
 // Opens the input of a command as a byte stream: a file, a pipe or stdin. Directories are refused; `add` handles those.
+
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { withAnnouncedSize } from '../base/announced-size.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import { NodeError } from '../peer/home/errors.ts'
 
@@ -36,5 +38,5 @@ export async function sourceAt(path: string): Promise<AsyncIterable<Uint8Array>>
   })
   if (stats.isDirectory()) throw new NodeError('REQUEST_INVALID', `${path} is a directory, and a file is needed`)
 
-  return createReadStream(path, { highWaterMark: 1 << 20 })
+  return withAnnouncedSize(createReadStream(path, { highWaterMark: 1 << 20 }), stats.size)
 }

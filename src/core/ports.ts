@@ -173,7 +173,7 @@ export interface LeaseOptions {
 export type BeforeWrite = (sizeBytes: number) => Promise<unknown> | undefined
 
 /** How much a write has yet to store, at most. Undefined if that is unknown. */
-export type LeftBytes = () => Promise<number | undefined> | number | undefined
+export type LeftBytes = (writtenBytes: number) => Promise<number | undefined> | number | undefined
 
 /** A fetch whose blocks survive automatic garbage collections for a week, unless it is finished or canceled. */
 export interface UnfinishedFetch {

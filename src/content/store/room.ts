@@ -177,8 +177,8 @@ export class DiskRoom {
     return true
   }
 
-  async #isHopeless({ leftBytes }: Write): Promise<boolean> {
-    const left = await leftBytes?.()
+  async #isHopeless({ leftBytes, writtenBytes }: Write): Promise<boolean> {
+    const left = await leftBytes?.(writtenBytes)
     return left !== undefined && left > (await this.space!()).freeBytes + this.#deps.grace.bytes
   }
 }

@@ -20,6 +20,8 @@ export interface RpcContext {
   signal: AbortSignal
   /** Nothing is fetched: a block that this machine lacks is an error. */
   isOffline?: boolean | undefined
+  /** The size of the request's body, if the client has announced it. */
+  bodyBytes?: number | undefined
 }
 
 /** Reads the blocks below a path, and refuses links to the blocks of private folders. */

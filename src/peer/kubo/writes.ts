@@ -44,7 +44,7 @@ export interface AddSettings extends Omit<UploadOptions, 'profile' | 'entriesMax
 }
 
 function withWriter<T>(
-  { deps, signal }: RpcContext,
+  { deps, bodyBytes, signal }: RpcContext,
   leaseOptions: LeaseOptions,
   work: (writer: BlockWriter, lease: Lease, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -52,6 +52,7 @@ function withWriter<T>(
     refuseOnStorage(deps.needOnline())
     using lease = deps.store.lease('add', leaseOptions)
     await using writer = deps.store.writer(lease)
+    if (bodyBytes) writer.expect?.((writtenBytes) => bodyBytes - writtenBytes)
     return await work(writer, lease, signal)
   })
 }

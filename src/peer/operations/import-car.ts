@@ -5,6 +5,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Imported, ImportOptions } from '../../api/content.ts'
 import type { PinInfo } from '../../api/pins.ts'
+import { announcedSizeOf } from '../../base/announced-size.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { endingAtTotal } from '../../core/progress.ts'
@@ -83,6 +84,8 @@ async function storeRoots(
   const isUnpinned = options.more || !options.offload
   using lease = deps.store.lease('import', { isHeldNext: options.pin !== false, isUnpinned })
   await using writer = deps.store.writer(lease)
+  const carBytes = announcedSizeOf(car)
+  if (carBytes) writer.expect?.((writtenBytes) => carBytes - writtenBytes)
 
   const onBlock = given.deployment?.sent.bind(given.deployment)
   const { roots, blocks, sizeBytes } = await deps.pinning.unsentLinks.during(options, (imports) =>

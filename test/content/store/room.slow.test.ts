@@ -1,10 +1,17 @@
 // Writers that are too large for a small real disk, beside a pin, a trashed pin and an unpinned write. None of them may
 // cost the user any of those. The test of followed names is in test/peer/public/follow/pins.slow.test.ts.
+
 import assert from 'node:assert/strict'
 import { mkdirSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
+import { sourceAt } from '../../../src/cli/source.ts'
+import { carOf } from '../../../src/content/files/read/car.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
+import { serve } from '../../interfaces/kubo/client.ts'
 import { bytesOf, Cluster, digest, Machine, MiB } from '../../twins/cluster.ts'
 import { needsRoot, withSmallDisk } from '../../twins/small-disk.ts'
 
@@ -47,6 +54,24 @@ const ownWriters = {
   'add of a file': ({ peer }) => assert.rejects(peer.add(hugeFile), full),
   'add of a directory': ({ peer }) => assert.rejects(peer.add(stranger.at('many')), full),
   'add without a pin': ({ peer }) => assert.rejects(peer.add(hugeFile, { pin: false }), full),
+  'import of a file through HTTP': async ({ api }) => {
+    const blocks = piecesOf(huge, MiB).map((bytes) => Block.of(codecs.raw, bytes))
+    const car = stranger.write('huge.car', await buffer(carOf([blocks[0].cid], blocks)))
+    await assert.rejects(api.importCar(await sourceAt(car)), full)
+  },
+  'folder put through HTTP': async ({ api }) => {
+    await api.folders.create('docs', { yes: true })
+    await assert.rejects(api.folders.put('docs', 'huge', await sourceAt(hugeFile)), full)
+  },
+  "Kubo's add": async ({ peer }) => {
+    await using client = await serve({ peer })
+    await assert.rejects(client.add(huge))
+  },
+  'pin add': async ({ peer }) => {
+    const { cid } = await stranger.peer.add(hugeFile, { pin: false })
+    await peer.join((await stranger.peer.invite()).line)
+    await assert.rejects(peer.pinAdd(cid), full)
+  },
   "a bucket's object": async ({ peer }) => {
     await peer.folders.create('bucket', { yes: true })
     const folder = await peer.rpc.deps.needOnline().folders.attach('bucket')
@@ -62,10 +87,10 @@ const strangersWriters = {
   "a guest's upload of unknown size": (place) => upload(place, Readable.from(piecesOf(huge, MiB))),
 }
 
-for (const [name, write] of Object.entries({ ...ownWriters, ...strangersWriters }))
+for (const [name, write] of Object.entries({ ...strangersWriters, ...ownWriters }))
   test(`${name} fails, and displaces nothing`, needsRoot, (t) =>
     withSmallDisk(t, `${diskBytes}`, async (disk) => {
-      const machine = new Machine(disk, { gateway: '127.0.0.1:0' })
+      const machine = new Machine(disk, { api: '127.0.0.1:0', gateway: '127.0.0.1:0' })
       await machine.start()
       await using _stopping = { [Symbol.asyncDispose]: () => machine.stop() }
       const { peer } = machine
@@ -78,7 +103,7 @@ for (const [name, write] of Object.entries({ ...ownWriters, ...strangersWriters 
       ].map(({ cid }) => cid)
       await peer.pinRemove(cids[1])
 
-      await write({ peer, disk })
+      await write({ peer, disk, api: remotePeer(JSON.parse(machine.read('home/api.json'))) })
       if (name in strangersWriters) {
         const { bavail, bsize } = statfsSync(disk)
         assert.ok(bavail * bsize > 0.07 * diskBytes, `only ${bavail * bsize} bytes are free`)

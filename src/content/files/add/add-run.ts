@@ -85,7 +85,7 @@ export class AddRun {
     this.#totalBytes = options.totalBytes
   }
 
-  expect(totalBytes: LeftBytes): void {
+  expect(totalBytes: () => ReturnType<LeftBytes>): void {
     this.#writer.expect?.(async () => {
       const total = await totalBytes()
       return total === undefined ? undefined : total - this.sizeBytes

@@ -2,10 +2,12 @@
 // are preserved, a CID depends only on the bytes, the names and the profile, so a directory gets the same CID on every
 // machine and in Kubo. Symbolic links inside a directory are stored as links and never followed. The caller flushes the
 // writer.
+
 import { basename, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../../advice/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { announcedSizeOf } from '../../../base/announced-size.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { limits } from '../../../core/limits.ts'
@@ -169,7 +171,8 @@ export async function addStream(
   options: StreamOptions & Continuing,
 ): Promise<Added> {
   const run = new AddRun(deps.writer, options)
-  run.expect(() => options.expectedBytes)
+  const expectedBytes = options.expectedBytes ?? announcedSizeOf(pieces)
+  if (expectedBytes) run.expect(() => expectedBytes)
   const layout = new FileLayout(options.profile)
 
   for (const leaf of options.firstLeaves ?? []) {

@@ -1,8 +1,10 @@
 // Kubo's RPC at /api/v0: finds the command, checks its arguments, and writes its answer or error as Kubo does.
 // Reference: https://docs.ipfs.tech/reference/kubo/rpc/
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { finished } from 'node:stream'
 import { linkedController } from '../../../base/abort.ts'
+import { announcedSizeIn } from '../../../base/announced-size.ts'
 import { BaseError } from '../../../base/errors.ts'
 import { describeError } from '../../../peer/home/errors.ts'
 import { rpcLimits } from '../../../peer/kubo/limits.ts'
@@ -87,7 +89,8 @@ async function answer(foreignCall: ForeignCall): Promise<void> {
   }
 
   try {
-    await run(command, { ...foreignCall, args, options, isOffline, progress, signal: controller.signal })
+    const bodyBytes = announcedSizeIn(foreignCall.request.headers)
+    await run(command, { ...foreignCall, args, options, isOffline, bodyBytes, progress, signal: controller.signal })
   } finally {
     cancel?.()
     detach()
