@@ -16,3 +16,11 @@ export const announcedSizeOf = (stream: AsyncIterable<Uint8Array>): number | und
 export function announcedSizeIn(headers: Record<string, string | string[] | undefined>): number | undefined {
   return Number(headers['content-length'] ?? headers[announcedSizeHeader]) || undefined
 }
+
+/** Tells a block writer how much is coming, if that is known. */
+export function expectBytes(
+  writer: { expect?(leftBytes: (writtenBytes: number) => number): void },
+  sizeBytes: number | undefined,
+): void {
+  if (sizeBytes) writer.expect?.((writtenBytes) => sizeBytes - writtenBytes)
+}

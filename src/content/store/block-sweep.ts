@@ -38,6 +38,8 @@ export class BlockSweep {
   leasedBytes = 0
   /** Bytes that only a grace period kept, apart from leases. */
   graceBytes = 0
+  /** The part of `graceBytes` that no lease keeps too. */
+  evictableBytes = 0
 
   constructor(deps: SweepDeps, marking: MarkPhase, leaseThreshold: number, hasGrace: (key: Uint8Array) => boolean) {
     this.#hasGrace = hasGrace
@@ -74,6 +76,9 @@ export class BlockSweep {
     if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
     else if (action === 'keep for grace') this.graceBytes += ownBytesOf(listed.entry)
     else if (action !== 'keep') this.#pendingKeys.push(listed.key)
+
+    if (action === 'keep for grace' && !this.#isLeased(listed.key, listed.entry))
+      this.evictableBytes += ownBytesOf(listed.entry)
   }
 
   /** Deletes or updates the first `count` queued blocks. */

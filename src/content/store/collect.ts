@@ -74,6 +74,8 @@ export interface Leased {
 export interface Spared {
   leased: Leased
   graceBytes: number
+  /** What the end of all grace periods would free now. */
+  evictableBytes: number
 }
 
 /** The generation in which blocks count as first stored if they were recovered after the loss of the catalog. */
@@ -117,9 +119,9 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   if (haveFlagsChanged) await flushCatalog(catalog)
   heldCount?.done()
 
-  const { blocks, bytes, leasedBytes, graceBytes } = sweep
+  const { blocks, bytes, leasedBytes, graceBytes, evictableBytes } = sweep
   const leased = { bytes: leasedBytes, threshold: leaseThreshold, collection: newGeneration }
-  return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased, graceBytes }
+  return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased, graceBytes, evictableBytes }
 }
 
 /** Notes in the catalog what a complete collection has achieved. Returns true if a flag has changed. */

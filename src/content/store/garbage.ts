@@ -15,6 +15,8 @@ export interface Garbage {
 }
 
 export class GarbageEstimate {
+  /** As the last collection has measured it. */
+  evictableBytes = 0
   readonly #catalog: Catalog
   /** What leases protected from the last collection. */
   #leased: Leased | undefined
@@ -42,6 +44,7 @@ export class GarbageEstimate {
       catalog.counts.graceBytes += collected.graceBytes - countsBefore.graceBytes
     })
     this.#leased = collected.leased
+    this.evictableBytes = collected.evictableBytes
     return collected
   }
 }

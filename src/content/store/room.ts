@@ -20,6 +20,8 @@ interface DiskRoomDeps {
   grace: Pick<Grace, 'isEmpty' | 'bytes' | 'end' | 'detachFromLeases'>
   counts: Pick<Counts, 'uncollectedBytes'>
   collect: () => Promise<unknown>
+  /** Unlike `grace.bytes`, it leaves out what running writes have brought. Exact right after a collection. */
+  evictableBytes: () => number
   log: Log
 }
 
@@ -41,6 +43,8 @@ export class DiskRoom {
   space: (() => Promise<DiskSpace>) | undefined
   readonly pending = new PendingWrites()
   readonly #deps: DiskRoomDeps
+  /** The running writes of a known size that may still fit. */
+  readonly #sized = new Set<Write>()
   /** The running writes that could not fit even after eviction. Their blocks will be garbage, and count as free. */
   readonly #hopeless = new Set<Write>()
   #freeing: Promise<boolean> | undefined
@@ -124,6 +128,7 @@ export class DiskRoom {
   /** Called before each block is written. It returns a promise only if the writer must wait. */
   beforeWrite(sizeBytes: number, write: Write): Promise<unknown> | undefined {
     write.writtenBytes += sizeBytes
+    if (write.leftBytes && !this.#hopeless.has(write)) this.#sized.add(write)
     if (this.#hasFoundDiskFull) return this.#collectLeftovers()
 
     this.#allowedBytes -= sizeBytes + storeLimits.entryBytes
@@ -134,6 +139,7 @@ export class DiskRoom {
   }
 
   noteEnded(write: Write): void {
+    this.#sized.delete(write)
     this.#hopeless.delete(write)
   }
 
@@ -165,10 +171,8 @@ export class DiskRoom {
 
     // An ordinary collection may suffice. It also measures what the grace periods keep.
     await collect()
-    if (write && (await this.#isHopeless(write))) {
-      this.#hopeless.add(write)
-      return true
-    }
+    await this.#findHopeless()
+    if (write && this.#hopeless.has(write)) return true
 
     for (const kind of kinds) {
       if (!(await mayHelp(shortfall, grace.bytes))) break
@@ -177,9 +181,13 @@ export class DiskRoom {
     return true
   }
 
-  async #isHopeless({ leftBytes, writtenBytes }: Write): Promise<boolean> {
-    const left = await leftBytes?.(writtenBytes)
-    return left !== undefined && left > (await this.space!()).freeBytes + this.#deps.grace.bytes
+  /** Whoever asks for room, the shortage may be the work of such a write. */
+  async #findHopeless(): Promise<void> {
+    for (const write of [...this.#sized]) {
+      const leftBytes = (await write.leftBytes?.(write.writtenBytes)) ?? 0
+      const mostBytes = ((await this.space?.())?.freeBytes ?? Number.POSITIVE_INFINITY) + this.#deps.evictableBytes()
+      if (leftBytes > mostBytes && this.#sized.delete(write)) this.#hopeless.add(write)
+    }
   }
 }
 

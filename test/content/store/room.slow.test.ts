@@ -15,8 +15,9 @@ import { serve } from '../../interfaces/kubo/client.ts'
 import { bytesOf, Cluster, digest, Machine, MiB } from '../../twins/cluster.ts'
 import { needsRoot, withSmallDisk } from '../../twins/small-disk.ts'
 
-const diskBytes = 80 * MiB
-const huge = bytesOf(90 * MiB, 1)
+/** Enough for a writer to commit some of its blocks before it is full. */
+const diskBytes = 120 * MiB
+const huge = bytesOf(150 * MiB, 1)
 const piecesOf = (bytes, size) =>
   Array.from({ length: bytes.byteLength / size }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
 
@@ -67,6 +68,10 @@ const ownWriters = {
     await using client = await serve({ peer })
     await assert.rejects(client.add(huge))
   },
+  "Kubo's files/write": async ({ peer }) => {
+    await using client = await serve({ peer })
+    await assert.rejects(client.rpc('files/write?arg=/huge&create=true', [['file', huge]]))
+  },
   'pin add': async ({ peer }) => {
     const { cid } = await stranger.peer.add(hugeFile, { pin: false })
     await peer.join((await stranger.peer.invite()).line)
@@ -83,7 +88,7 @@ const ownWriters = {
 const strangersWriters = {
   'a followed ticket with large files': (place) => follow(place, 30 * MiB),
   'a followed ticket with small files': (place) => follow(place, MiB / 4),
-  "a guest's upload that fits only once": (place) => upload(place, huge.subarray(0, 30 * MiB)),
+  "a guest's upload that fits only once": (place) => upload(place, huge.subarray(0, 50 * MiB)),
   "a guest's upload of unknown size": (place) => upload(place, Readable.from(piecesOf(huge, MiB))),
 }
 
@@ -120,8 +125,8 @@ test('a write that fits after eviction displaces the unpinned write', needsRoot,
     await machine.start()
     await using _stopping = { [Symbol.asyncDispose]: () => machine.stop() }
 
-    await machine.peer.add(bytesOf(30 * MiB, 4), { pin: false })
-    const { size } = await machine.peer.add(stranger.write('half', huge.subarray(0, 50 * MiB)))
-    assert.equal(size, 50 * MiB)
+    await machine.peer.add(bytesOf(50 * MiB, 4), { pin: false })
+    const { size } = await machine.peer.add(stranger.write('half', huge.subarray(0, 75 * MiB)))
+    assert.equal(size, 75 * MiB)
   }),
 )

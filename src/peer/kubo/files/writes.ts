@@ -2,6 +2,7 @@
 // upload or fetch holds up no other call. None of them publishes anything.
 
 import type { CID } from 'multiformats/cid'
+import { expectBytes } from '../../../base/announced-size.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { AddRun } from '../../../content/files/add/add-run.ts'
 import { addUploadedFile } from '../../../content/files/add/upload-file.ts'
@@ -124,6 +125,7 @@ export function writeIntoTree(
     const profile = await profileOfWrite(context, path, settings)
     using lease = deps.store.lease('files write', { isForPin: true })
     await using writer = deps.store.writer(lease)
+    expectBytes(writer, context.bodyBytes)
 
     const leaves: Part[] = []
     const file = { path: path.join('/'), content, more: undefined, onLeaf: (leaf: Part) => leaves.push(leaf) }
