@@ -1,10 +1,12 @@
-// Finds what new entries stop, for the report of `deny add`. It reads only blocks that are stored here.
+// Finds what new entries stop, for the report of `deny add`. It surveys only blocks that are stored here.
+
 import type { CID } from 'multiformats/cid'
 import type { Stopped } from '../../../api/deny.ts'
 import type { FollowInfo } from '../../../api/tickets.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { useFallback } from '../../../base/failures.ts'
+import { resolvePath } from '../../../content/files/read/resolve.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { parseIpnsName } from '../../../core/ipns-name.ts'
 import type { BlockStore } from '../../../core/ports.ts'
@@ -19,7 +21,7 @@ import type { GivenOut } from './given-out.ts'
 
 export interface StoppedDeps {
   readable: BlockStore
-  reading: Pick<Reading, 'dnslinks'>
+  reading: Pick<Reading, 'dnslinks' | 'run'>
   follows: () => FollowInfo[]
   needOnline: () => Online
   clock: Clock
@@ -43,7 +45,10 @@ export async function whatIsStopped(
     if (stopped.length >= denyLimits.stoppedMax) break
 
     const { kind, ref, root } = served
-    if (await isAffected(deps, rules, served, options)) stopped.push({ kind, ref, cid: root.toString() })
+    const cid = (await isAffected(deps, rules, served, options))
+      ? root
+      : await affectedNow(deps, rules, served, options)
+    if (cid) stopped.push({ kind, ref, cid: cid.toString() })
   }
   const { isAlone, servedContent } = deps.needOnline().components
   if (stopped.length > 0 || !isAlone) return stopped
@@ -62,6 +67,26 @@ function* servedRoots({ follows, needOnline }: StoppedDeps, givenOut: readonly G
 
   const { servedContent } = needOnline().components
   if (servedContent.isOpen) for (const root of servedContent.publicRoots()) yield { kind: 'pin', ref: `${root}`, root }
+}
+
+/** A link to a folder or a name shows what that is now, which may be newer than the root in its row. */
+async function affectedNow(
+  deps: StoppedDeps,
+  rules: RuleGroup,
+  served: ServedRoot,
+  { signal }: Abortable,
+): Promise<CID | undefined> {
+  if (served.kind !== 'link' || parseCid(served.ref)) return undefined
+
+  const root = await deps.reading
+    .run(served.ref, 'ls', { signal }, async (content, resolved) =>
+      resolved.space ? undefined : (await resolvePath(content, resolved, { signal })).cid,
+    )
+    .catch(useFallback)
+  signal?.throwIfAborted()
+
+  const isNewer = root !== undefined && !root.equals(served.root)
+  return isNewer && (await isAffected(deps, rules, { ...served, root }, { signal })) ? root : undefined
 }
 
 async function isAffected(

@@ -211,3 +211,12 @@ test('a private folder is refused by its local path too', async () => {
   for (const path of ['outer', 'outer/diary/day.txt', 'outer/diary/gone.txt'])
     await assert.rejects(owner.deny.add(at(path)), /private folder/)
 })
+
+test('the report names a link that shows what was added to its folder later', async () => {
+  await share('growing', { 'first.txt': 'first' })
+  await linked('growing')
+  await share('growing', { 'later/file.txt': 'later', 'later.txt': 'also later' })
+
+  for (const ref of ['growing/later', 'growing/later.txt'])
+    assert.partialDeepStrictEqual((await owner.deny.add(ref)).stopped, [{ kind: 'link', ref: 'growing' }])
+})
