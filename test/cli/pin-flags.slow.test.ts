@@ -1,6 +1,6 @@
 // Every command that pins takes the same flags, with a running peer and without one.
 import assert from 'node:assert/strict'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { test } from 'node:test'
 import { Program } from '../twins/program.ts'
@@ -90,4 +90,17 @@ test('without a running peer, a flag has its effect, a note or a refusal', async
     assert.match((await run('import', program.path('car'), ...flags)).stderr, /potluck start/)
   await succeeding(run('import', program.path('car'), '--label', 'kept'))
   assert.equal((await succeeding(run('pin', 'ls')))[0].label, 'kept')
+})
+
+test('export replaces only a CAR of the same root, unless it is told to', async () => {
+  await using program = await Program.open()
+  const run = (...args) => program.run(program.path('home'), args)
+  const file = program.path('thesis')
+  await writeFile(file, 'the only copy')
+  const [{ cid }] = (await run('add', file, '--no-pin')).lines
+
+  assert.match((await run('export', cid, '-o', file)).stderr, /TARGET_EXISTS.*overwrite/)
+  assert.equal(await readFile(file, 'utf8'), 'the only copy')
+  assert.equal((await run('export', cid, '-o', file, '--overwrite')).code, 0)
+  assert.equal((await run('export', cid, '-o', file)).code, 0)
 })

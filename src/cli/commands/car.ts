@@ -1,11 +1,17 @@
 // `potluck export` and `potluck import`: exchange content with other IPFS programs as CAR files.
+
+import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Readable } from 'node:stream'
 import { CID } from 'multiformats/cid'
+import { option } from '../../advice/option.ts'
 import type { Imported } from '../../api/content.ts'
 import type { Peer } from '../../api/operations.ts'
+import { useFallback } from '../../base/failures.ts'
 import { systemRandom } from '../../base/random.ts'
+import { advise } from '../../base/suggestions.ts'
+import { FilesError } from '../../content/files/errors.ts'
 import { carOf, carRoots } from '../../content/files/read/car.ts'
 import { writeWhole } from '../../content/files/write/temporary.ts'
 import { lastName } from '../../core/ref.ts'
@@ -23,14 +29,17 @@ export const registerCar: Register = (parent) => {
     name: 'export',
     args: '<ref>',
     summary: 'export content as a CAR v1 file',
-    flags: [['-o, --output <file>', "output file; '-' is stdout (default: the last segment of REF, plus .car)"]],
+    flags: [
+      ['-o, --output <file>', "output file; '-' is stdout (default: the last segment of REF, plus .car)"],
+      ['--overwrite', 'replace a file that is no CAR of the same root'],
+    ],
     examples: ['potluck export bafy… -o photos.car', 'potluck export bafy… -o - | ssh other potluck import -'],
     async action(context, [ref = ''], flags) {
       const path = (flags.output as string | undefined) ?? `${lastName(ref)}.car`
       const target = await targetAt(path)
 
       await using peer = await context.readingPeer('export')
-      const { cid, size } = await writeCar(context, peer, ref, { path, target })
+      const { cid, size } = await writeCar(context, peer, ref, { path, target, overwrite: flags.overwrite === true })
       if (target !== 'stdout')
         await context.output.result({ cid, path: resolve(path), size }, `${path}  ${formatSize(size)}`)
     },
@@ -134,7 +143,7 @@ async function writeCar(
   { signal, output }: Context,
   peer: Peer,
   ref: string,
-  { path, target }: { path: string; target: Target },
+  { path, target, overwrite }: { path: string; target: Target; overwrite: boolean },
 ): Promise<{ cid: string; size: number }> {
   let size = 0
   let beginning: Uint8Array = new Uint8Array()
@@ -142,6 +151,7 @@ async function writeCar(
     for await (const bytes of peer.exportCar(ref, { signal, onProgress: output.progress })) {
       size += bytes.byteLength
       if (target === 'place') output.progress({ phase: 'writing', done: size, unit: 'bytes', note: path })
+      if (size === bytes.byteLength && target === 'place' && !overwrite) await requireReplaceable(path, bytes)
       if (beginning.byteLength < headerBytes) beginning = Buffer.concat([beginning, bytes])
       yield bytes
     }
@@ -153,4 +163,19 @@ async function writeCar(
   // The REF may be a name, so read the root CID from the CAR's header.
   const [root] = await carRoots(Readable.from([beginning]))
   return { cid: String(root), size }
+}
+
+/** Throws TARGET_EXISTS if `path` is a file with other content than the CAR that begins with `header`. */
+async function requireReplaceable(path: string, header: Uint8Array): Promise<void> {
+  const stats = await stat(path).catch(useFallback)
+  if (!stats?.isFile() || stats.size === 0) return
+
+  const [root] = await carRoots(Readable.from([header]))
+  const earlier = await carRoots(createReadStream(path, { end: headerBytes })).catch(useFallback)
+  if (earlier?.length === 1 && earlier[0]!.equals(root)) return
+
+  throw new FilesError(
+    'TARGET_EXISTS',
+    advise`'${path}' exists and has other content; ${option('overwrite')} replaces it`,
+  )
 }
