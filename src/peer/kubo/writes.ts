@@ -1,6 +1,7 @@
 // The writes of Kubo's RPC. Nothing is pinned before the whole request has arrived and its blocks are durable.
 
 import type { CID } from 'multiformats/cid'
+import { expectBytes } from '../../base/announced-size.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { discardingWriter } from '../../content/files/add/add.ts'
@@ -52,7 +53,7 @@ function withWriter<T>(
     refuseOnStorage(deps.needOnline())
     using lease = deps.store.lease('add', leaseOptions)
     await using writer = deps.store.writer(lease)
-    if (bodyBytes) writer.expect?.((writtenBytes) => bodyBytes - writtenBytes)
+    expectBytes(writer, bodyBytes)
     return await work(writer, lease, signal)
   })
 }
@@ -165,11 +166,12 @@ export function importCars(
     const distinctRoots = new Map<string, CID>()
     const deployment = context.deps.deploys.of({ ...context, signal })
 
+    const readBack = (cid: CID): Promise<Block> => writer.flush({ signal }).then(() => context.deps.store.get(cid))
     const pinning = context.deps.pinning()
     await pinning.unsentLinks.during({}, async (imports) => {
       for await (const car of cars) {
         const onBlock = deployment?.sent.bind(deployment)
-        const { roots, blocks, sizeBytes } = await imports.importCar({ writer, onBlock }, car, { signal })
+        const { roots, blocks, sizeBytes } = await imports.importCar({ writer, onBlock, readBack }, car, { signal })
         for (const root of roots) {
           distinctRoots.set(root.toString(), root)
           requireWithinLimit(distinctRoots.size, 'roots')

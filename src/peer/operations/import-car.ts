@@ -5,8 +5,9 @@
 import type { CID } from 'multiformats/cid'
 import type { Imported, ImportOptions } from '../../api/content.ts'
 import type { PinInfo } from '../../api/pins.ts'
-import { announcedSizeOf } from '../../base/announced-size.ts'
+import { announcedSizeOf, expectBytes } from '../../base/announced-size.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Block } from '../../core/block.ts'
 import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { endingAtTotal } from '../../core/progress.ts'
 import { counted } from '../../core/units.ts'
@@ -84,12 +85,12 @@ async function storeRoots(
   const isUnpinned = options.more || !options.offload
   using lease = deps.store.lease('import', { isHeldNext: options.pin !== false, isUnpinned })
   await using writer = deps.store.writer(lease)
-  const carBytes = announcedSizeOf(car)
-  if (carBytes) writer.expect?.((writtenBytes) => carBytes - writtenBytes)
+  expectBytes(writer, announcedSizeOf(car))
 
+  const readBack = (cid: CID): Promise<Block> => writer.flush({ signal }).then(() => deps.store.get(cid))
   const onBlock = given.deployment?.sent.bind(given.deployment)
   const { roots, blocks, sizeBytes } = await deps.pinning.unsentLinks.during(options, (imports) =>
-    imports.importCar({ writer: limited(writer, options), onBlock }, car, { signal, onProgress }),
+    imports.importCar({ writer: limited(writer, options), onBlock, readBack }, car, { signal, onProgress }),
   )
   await shareUnsentLinks(deps.pinning, { signal })
   if (options.replaces !== undefined && roots.length !== 1)

@@ -1,35 +1,53 @@
-// Remembers which links of an imported CAR lead to blocks that did not come with it. A member completes such a DAG from
+// Remembers the blocks to which an imported CAR links, and which did not come with it. A member completes such a DAG from
 // the cluster, so its author can make it contain private blocks that they have never had. `publish` therefore asks here.
 //
-//   row `NODE`, record `unsent/NODE`    a bit for each link of the node, set if its block was sent
-//   row `due/NODE`                      empty: the record is behind the row
-
+//   row `NODE/N`, record `unsent/NODE/N`    the blocks that were not sent, among the node's Nth thousand links
+//   row `due/NODE/N`                        empty: the record is behind the row
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { sameBytes } from '../../../base/bytes.ts'
-import { eachOf } from '../../../base/parallel.ts'
+import { sameBytes, textOf } from '../../../base/bytes.ts'
+import { chunksOf, eachOf } from '../../../base/parallel.ts'
 import { Turns } from '../../../base/turns.ts'
 import { importCar } from '../../../content/files/read/car.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import type { Records } from '../../../content/records/records.ts'
-import { type Block, codecs, impliedBytes } from '../../../core/block.ts'
+import { Block, codecs, impliedBytes, inlineBytes } from '../../../core/block.ts'
 import { acceptPartial, pagesBelow } from '../../../core/inconclusive.ts'
-import type { Table, TableOperation } from '../../../core/ports.ts'
-import { keyOfNode } from '../../../core/walk.ts'
+import { limits } from '../../../core/limits.ts'
+import type { BlockWriter, Table, TableOperation } from '../../../core/ports.ts'
+import type { Reporting } from '../../../core/progress.ts'
+import { bytes, list, message } from '../../../core/shapes.ts'
+import { NodeError } from '../../home/errors.ts'
 
 const recordPrefix = 'unsent/'
 const duePrefix = 'due/'
 const recordsAtOnce = 16
 
-const rowOf = (cid: CID): string => cid.toV1().toString()
+/** Their hashes fit into a record. */
+const linksPerRow = 1_000
+
+const blockList = message(list('list of blocks', bytes('hash', limits.recordValueBytesMax), linksPerRow), {
+  refuse: (what) => new NodeError('HOME_INVALID', `a note of an import has ${what}`),
+})
+
+interface ImportDeps extends Omit<Parameters<typeof importCar>[0], 'writer'> {
+  writer: Pick<BlockWriter, 'put' | 'lend'>
+  /** Reads a block that has been put. */
+  readBack(cid: CID): Promise<Block>
+}
 
 /** The blocks of the CARs of one import. */
 export class CarImports {
-  readonly #sent = new Set<string>()
-  /** By row, the keys of each node's links. Undefined for a root that has not come. */
-  readonly #nodes = new Map<string, string[] | undefined>()
+  /** The codec of each block, by the text of its hash. The same bytes have other links under another codec. */
+  readonly #sent = new Map<string, number>()
+  /** By the CID of each node. */
+  readonly #links = new Map<string, { hash: string; code: number }[]>()
 
-  readonly importCar: typeof importCar = async ({ writer, onBlock }, car, options) => {
+  async importCar(
+    { writer, onBlock, readBack }: ImportDeps,
+    car: AsyncIterable<Uint8Array>,
+    options: Abortable & Reporting,
+  ): ReturnType<typeof importCar> {
     const noting: typeof writer = {
       lend: (sizeBytes) => writer.lend?.(sizeBytes),
       put: (block, putOptions) => {
@@ -40,35 +58,48 @@ export class CarImports {
     const imported = await importCar({ writer: noting, onBlock }, car, options)
 
     // A header can name a node whose bytes are in its CID, or came under another codec and so without links.
-    for (const root of imported.roots)
-      if (root.code !== codecs.raw && !this.#sent.has(keyOfNode(root))) this.#nodes.set(rowOf(root), undefined)
+    for (const root of imported.roots) {
+      const sentCode = this.#sent.get(hashOf(root))
+      if (inlineBytes(root) || (sentCode !== undefined && sentCode !== root.code)) this.#noteSent(await readBack(root))
+    }
     return imported
-  };
+  }
 
-  /** The value for each node's row; undefined if all its links were sent, which is then not reported again. */
-  *rows(): Generator<[row: string, bits: Uint8Array | undefined]> {
-    for (const [row, links] of this.#nodes) {
-      const isSent = links?.map((key) => this.#sent.has(key)) ?? [false]
-      if (isSent.every(Boolean)) {
-        this.#nodes.delete(row)
-        yield [row, undefined]
-        continue
+  /** The value for each row; undefined if all its links were sent. A complete node is not reported again. */
+  *rows(): Generator<[row: string, value: Uint8Array | undefined]> {
+    for (const [node, links] of this.#links) {
+      const parts = Array.from(chunksOf(links, linksPerRow), (part) => part.filter((link) => !this.#wasSent(link)))
+      if (parts.every((unsent) => unsent.length === 0)) this.#links.delete(node)
+
+      for (const [at, unsent] of parts.entries()) {
+        const hashes = unsent.map(({ hash }) => Buffer.from(hash, 'latin1'))
+        yield [`${node}/${at}`, hashes.length > 0 ? blockList.encode(hashes) : undefined]
       }
-
-      const bits = new Uint8Array(Math.ceil(isSent.length / 8))
-      for (const [at, is] of isSent.entries()) if (is) bits[at >> 3]! |= 1 << (at & 7)
-      yield [row, bits]
     }
   }
 
-  #noteSent(block: Block): void {
-    this.#sent.add(keyOfNode(block.cid))
-    if (block.cid.code === codecs.raw) return
-
-    const links = readableLinksOf(block)
-    for (const link of links) if (link.code === codecs.raw && impliedBytes(link)) this.#sent.add(keyOfNode(link))
-    this.#nodes.set(rowOf(block.cid), links.map(keyOfNode))
+  #wasSent({ hash, code }: { hash: string; code: number }): boolean {
+    return code === codecs.raw ? this.#sent.has(hash) : this.#sent.get(hash) === code
   }
+
+  #noteSent(block: Block): void {
+    const { cid } = block
+    this.#sent.set(hashOf(cid), cid.code)
+    if (cid.code === codecs.raw) return
+
+    const links = storedLinksOf(block).map((link) => ({ hash: hashOf(link), code: link.code }))
+    if (links.length > 0) this.#links.set(cid.toV1().toString(), links)
+  }
+}
+
+const hashOf = (cid: CID): string => textOf(cid.multihash.bytes)
+
+/** A block that is inside a link is part of its parent. */
+function storedLinksOf(block: Block): CID[] {
+  return readableLinksOf(block).flatMap((link) => {
+    const inline = impliedBytes(link)
+    return inline ? storedLinksOf(Block.known(link, inline)) : [link]
+  })
 }
 
 function readableLinksOf(block: Block): CID[] {
@@ -78,12 +109,6 @@ function readableLinksOf(block: Block): CID[] {
     // A CAR may have such a block, but no DAG with it can be published.
     return []
   }
-}
-
-/** What the cluster knows of unsent links, at one time. */
-export interface Unsent {
-  has(node: CID): boolean
-  linksOf(node: Block): CID[]
 }
 
 export class UnsentLinks {
@@ -116,43 +141,38 @@ export class UnsentLinks {
   share(records: Pick<Records, 'put' | 'remove'>, options: Abortable): Promise<void> {
     const shareOne = async ([due]: [string, Uint8Array]): Promise<void> => {
       const row = due.slice(duePrefix.length)
-      const bits = this.#table.get(row)
+      const value = this.#table.get(row)
 
-      await (bits ? records.put(recordPrefix + row, bits, options) : records.remove(recordPrefix + row, options))
+      await (value ? records.put(recordPrefix + row, value, options) : records.remove(recordPrefix + row, options))
       await this.#table.write([{ delete: due }], { isDeferred: true })
     }
     return this.#turns.run(() => eachOf([...this.#table.range({ from: duePrefix })], recordsAtOnce, shareOne))
   }
 
-  /** Undefined if no node has such links. */
-  async read(records: Pick<Records, 'list'>, options: Abortable): Promise<Unsent | undefined> {
-    const bitsByRow = new Map<string, Uint8Array[]>()
+  /** A test for the blocks that some import has only linked to. Undefined if there are none. */
+  async read(records: Pick<Records, 'list'>, options: Abortable): Promise<((cid: CID) => boolean) | undefined> {
+    const valuesByRow = new Map<string, Uint8Array[]>()
     for await (const page of pagesBelow(records, recordPrefix, options))
       for (const { key, siblings } of acceptPartial(page).entries)
-        bitsByRow.set(
+        valuesByRow.set(
           key.slice(recordPrefix.length),
           siblings.flatMap(({ value }) => value ?? []),
         )
 
-    for (const [row, bits] of this.#table.range({ to: duePrefix })) bitsByRow.set(row, [bits])
-    if (bitsByRow.size === 0) return undefined
+    for (const [row, value] of this.#table.range({ to: duePrefix })) valuesByRow.set(row, [value])
 
-    const isSent = (node: CID, at: number): boolean =>
-      bitsByRow.get(rowOf(node))!.every((bits) => (bits[at >> 3] ?? 0) & (1 << (at & 7)))
-    return {
-      has: (node) => node.code !== codecs.raw && bitsByRow.has(rowOf(node)),
-      linksOf: (node) => linksOf(node).filter((_, at) => !isSent(node.cid, at)),
-    }
+    const hashes = new Set([...valuesByRow.values()].flat().flatMap((value) => blockList.decode(value).map(textOf)))
+    return hashes.size > 0 ? (cid) => hashes.has(hashOf(cid)) : undefined
   }
 
   async #note(imports: CarImports): Promise<void> {
     const changes: TableOperation[] = []
 
-    for (const [row, bits] of imports.rows()) {
+    for (const [row, value] of imports.rows()) {
       const known = this.#table.get(row)
-      if (bits && known ? sameBytes(bits, known) : bits === known) continue
+      if (value && known ? sameBytes(value, known) : value === known) continue
 
-      changes.push(bits ? { put: row, value: bits } : { delete: row }, {
+      changes.push(value ? { put: row, value } : { delete: row }, {
         put: duePrefix + row,
         value: new Uint8Array(),
       })

@@ -6,6 +6,7 @@ import { option } from '../../../advice/option.ts'
 import { logged } from '../../../base/failures.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
+import { codecs } from '../../../core/block.ts'
 import { shareUnsentLinks } from '../../ground/pins/pinning-deps.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online } from '../../node/online.ts'
@@ -31,22 +32,25 @@ export function shareEarlierImports({ lifecycle, pinning, operations, log }: Ser
   scope.defer(lifecycle.follow(attach))
 }
 
-/** The DAG must be stored here. Throws REQUEST_INVALID. */
+/**
+ * An edit of an imported directory keeps its links, so such a block counts under whatever parent, unless the request has
+ * `named` its CID. Throws REQUEST_INVALID.
+ */
 export async function requireNoPrivateLinks(
   deps: ImportedLinksDeps,
-  { given, root }: { given: string; root: CID },
+  { given, root, named }: { given: string; root: CID; named: CID },
   signal: AbortSignal,
 ): Promise<void> {
-  const unsent = await deps.pinning().unsentLinks.read(deps.needOnline().components.records, { signal })
-  if (!unsent) return
+  if (root.code === codecs.raw && root.equals(named)) return
 
-  const nodes: CID[] = []
-  await visitBlocks(deps, root, (cid) => void (unsent.has(cid) && nodes.push(cid)), signal)
+  const isUnsent = await deps.pinning().unsentLinks.read(deps.needOnline().components.records, { signal })
+  if (!isUnsent) return
+
+  const unsent: CID[] = []
+  await visitBlocks(deps, root, (cid) => void (isUnsent(cid) && !cid.equals(named) && unsent.push(cid)), signal)
 
   const linked: CID[] = []
-  for (const node of nodes)
-    for (const link of unsent.linksOf(await deps.store.get(node, { signal })))
-      await visitBlocks(deps, link, (cid) => void linked.push(cid), signal)
+  for (const link of unsent) await visitBlocks(deps, link, (cid) => void linked.push(cid), signal)
 
   const block = await deps.findUnpublished(linked, signal)
   if (block)

@@ -8,7 +8,7 @@ import type { PublishOptions } from '../../../api/publishing.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { advise } from '../../../base/suggestions.ts'
 import { publicationTag } from '../../../content/pins/pin.ts'
-import { type Block, codecs, impliedBytes, isPrivateBlock } from '../../../core/block.ts'
+import { type Block, impliedBytes, isPrivateBlock } from '../../../core/block.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
 import { counted } from '../../../core/units.ts'
 import { defaultLabelOf } from '../../ground/pins/pin-request.ts'
@@ -40,7 +40,7 @@ export async function pinForPublishing(
   deps: PublicPinDeps,
   given: string,
   options: PublishOptions,
-  checkLinks: (root: CID) => Promise<void>,
+  checkLinks: (content: { root: CID; named: CID }) => Promise<void>,
 ): Promise<Pinned> {
   const { cwd, hidden, dryRun, ifCid, signal, onProgress } = options
   const terms = { cwd, hidden, snapshot: 'as add', signal, onProgress } as const
@@ -72,7 +72,7 @@ export async function pinForPublishing(
     // A path has lost its hidden names by now. Other content keeps its CID, so it can only be refused.
     const isPath = passage.isInFolder || isSnapshot
     if (!hidden && !isPath && type === 'directory') requireNoHidden(given, contents)
-    if (!options.linked && !isPath && cid.code !== codecs.raw) await checkLinks(cid)
+    if (!options.linked && !isPath) await checkLinks({ root: cid, named: resolved.root })
 
     if (!dryRun) await denyInVersion(deps, passage.given, { root: cid, path: [] }, signal)
     if (!dryRun && !isPath) await denyInNamesAt(deps, resolved.root, signal)

@@ -129,7 +129,8 @@ export class Publishing {
   /** Pins the content and writes its record. The result names no servers yet. */
   async #write(givenText: string, options: PublishOptions, signal: AbortSignal): Promise<Written> {
     const deps = { ...this.#deps, findUnpublished: this.findUnpublished.bind(this) }
-    const checkLinks = (root: CID): Promise<void> => requireNoPrivateLinks(deps, { given: givenText, root }, signal)
+    const checkLinks = (content: { root: CID; named: CID }): Promise<void> =>
+      requireNoPrivateLinks(deps, { ...content, given: givenText }, signal)
     const { cid, contents, ref: wholeRef } = await pinForPublishing(deps, givenText, { ...options, signal }, checkLinks)
     const ref = wholeRef.slice(0, limits.refCharactersMax).toWellFormed()
     const sinceMs = options.dryRun ? this.#deps.clock.nowMs() : await this.#writeRecord(cid, ref, signal)

@@ -166,7 +166,7 @@ test("no member publishes what a stranger's CAR only links to, unless it is publ
         await stopped.importCar(Readable.from([await carWith(bait, bait)]), { pin: false })
       }
       await importer.start()
-      const key = `unsent/${bait.cid.toV1()}`
+      const key = `unsent/${bait.cid.toV1()}/0`
       await until(
         'the cluster knows',
         async () => (await other.peer.rpc.deps.needOnline().components.records.get(key)).siblings.length > 0,
@@ -183,9 +183,11 @@ test("no member publishes what a stranger's CAR only links to, unless it is publ
     const { cid: parent } = await other.peer.dir.edit((await other.peer.addAll([])).cid, [
       { link: 'theirs', target: `${bait.cid}` },
     ])
+    const { cid: edited } = await other.peer.dir.edit(`${bait.cid}`, [{ makeDirectory: 'own' }])
     const refusal = { code: 'REQUEST_INVALID', message: new RegExp(`contains ${secret.cid}, which is not public`) }
     for (const { peer } of cluster)
-      for (const ref of [`${bait.cid}`, parent]) await assert.rejects(peer.publish(ref), refusal, way)
+      for (const ref of [`${bait.cid}`, `${bait.cid}/file`, parent, edited])
+        await assert.rejects(peer.publish(ref), refusal, way)
 
     await other.peer.publish(parent, { linked: true, dryRun: true })
     await other.peer.publish(`${secret.cid}`)
