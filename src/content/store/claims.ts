@@ -24,7 +24,7 @@ interface ClaimsDeps {
  */
 const replicasWaitMs = 5_000
 
-export class Claims implements RoomClaims {
+export class DiskClaims implements RoomClaims {
   readonly #deps: ClaimsDeps
   readonly #pending: PendingWrites
   #collecting: Promise<unknown> | undefined

@@ -1,6 +1,6 @@
 // Selects the dependencies that an online peer passes to its components and to its folders.
 import { measureDag } from '../../content/files/read/dag.ts'
-import { Claims } from '../../content/store/claims.ts'
+import { DiskClaims } from '../../content/store/claims.ts'
 import type { CollectionScheduler } from '../../content/store/collection-scheduler.ts'
 import { blockSpace, spaceFor } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
@@ -26,7 +26,7 @@ interface SpacePorts {
 export function spacePorts({ home, store, clock, log }: OnlinePorts, collections: CollectionScheduler): SpacePorts {
   return {
     diskFreeBytes: async () => spareOf(await spaceFor({ home, store })),
-    claims: new Claims({ space: () => blockSpace({ home, store }), store, clock, log }),
+    claims: new DiskClaims({ space: () => blockSpace({ home, store }), store, clock, log }),
     onReleased: () => collections.soon(),
   }
 }

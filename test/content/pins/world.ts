@@ -17,7 +17,7 @@ import type { PinRecord, PinRecords, PinsSettings } from '../../../src/content/p
 import { pinFacts } from '../../../src/content/pins/summary.ts'
 import type { PinOptions } from '../../../src/content/pins/types.ts'
 import { ringOf, viewOf } from '../../../src/content/placement/ring.ts'
-import { Claims } from '../../../src/content/store/claims.ts'
+import { DiskClaims } from '../../../src/content/store/claims.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import type { Store } from '../../../src/content/store/open.ts'
@@ -283,7 +283,7 @@ export class World implements AsyncDisposable {
         openCalls: async ({ answer }) => this.#callsOf(peer.peer, answer),
         table,
         diskFreeBytes: async () => (peer.isFull ? 0 : 1e12),
-        claims: new Claims({
+        claims: new DiskClaims({
           space: async () => ({ freeBytes: peer.isFull ? 0 : 1e12, totalBytes: 1e12 }),
           store,
           clock,

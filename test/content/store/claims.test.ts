@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
-import { Claims } from '../../../src/content/store/claims.ts'
+import { DiskClaims } from '../../../src/content/store/claims.ts'
 import { DiskRoom } from '../../../src/content/store/room.ts'
 import { isShortage } from '../../../src/core/claims.ts'
 import { VirtualClock } from '../../twins/clock.ts'
@@ -18,7 +18,7 @@ function claimsOn(disk) {
     garbage: () => ({ bytes: disk.garbageBytes ?? 0 }),
     gc: async () => Object.assign(disk, { freeBytes: 5e9, garbageBytes: 0, collections: disk.collections + 1 }),
   }
-  const claims = new Claims({ space: room.space, store, clock, log: silentLog })
+  const claims = new DiskClaims({ space: room.space, store, clock, log: silentLog })
   const claim = (claimant, bytes) => claims.claim(claimant, { exactBytes: () => bytes ?? disk.absentBytes })
   return { claim, clock, pending: room.pending }
 }
