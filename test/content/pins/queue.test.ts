@@ -11,7 +11,7 @@ const { cid } = Block.of(codecs.raw, Buffer.from('any'))
 
 function replicaOf(key, { sizeBytes = 1024, others = 1, proven = [], isAlone = false } = {}) {
   const state = { others, isAlone, from: ['source'], failures: 0, retryAtMs: 0 }
-  return { key, cid, sizeBytes, pin: { sizeBytes, proven, holders: ['source'] }, state }
+  return { key, cid, sizeBytes, pin: { sizeBytes, proven, holders: ['source'], pinRequests: [] }, state }
 }
 
 function batchesOf(missing) {
