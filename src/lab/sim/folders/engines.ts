@@ -121,7 +121,7 @@ export class Engines {
     if (this.#stateToJoin) await state.join(this.#stateToJoin)
 
     const disk = await user.open(
-      { state, store, table: ports.table('folders') },
+      { state, store, table: store.table('folders') },
       {
         writer,
         path: user.root,

@@ -352,8 +352,8 @@ export class MemoryFiles implements MemoryTree {
   #change(nodes: Map<string, MemoryNode>, paths: readonly string[]): void {
     for (const path of paths) {
       const parent = nodes.get(parentOf(path))
-      const isAddedOrRemoved = nodes.has(path) !== this.#nodes.has(path)
-      if (parent && isAddedOrRemoved) nodes.set(parentOf(path), { ...parent, ...this.#times() })
+      const hasOtherEntry = nodes.get(path)?.id !== this.#nodes.get(path)?.id
+      if (parent && hasOtherEntry) nodes.set(parentOf(path), { ...parent, ...this.#times() })
     }
 
     const before = this.#nodes

@@ -5,11 +5,12 @@
 // Every file that a user writes has a text, by which it is tracked. The checkers read two results: `owed` has the texts
 // that the folder must not lose, and `inventions` the changes that the engine has reported although no user made them.
 
-import { sleep } from '../../../base/clock.ts'
+import { type Clock, sleep } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { isAsidePath } from '../../../folders/disk/apply/aside-places.ts'
 import { Disk } from '../../../folders/disk/disk.ts'
+import type { UserFiles } from '../../../folders/disk/fs/user-files.ts'
 import { parentOf } from '../../../folders/disk/index/file-index.ts'
 import type { DiskDeps } from '../../../folders/disk/parts.ts'
 import type { DiskOptions, Edit, FolderDisk, FolderState } from '../../../folders/types.ts'
@@ -66,6 +67,8 @@ export class UserDisk {
   /** How many reported changes were checked. */
   checked = 0
   onEdits: EditsListener | undefined
+  /** While set, each of the program's calls waits this long before it reaches the disk, and again before it returns. */
+  lagMs: (() => number) | undefined
   readonly #files: MemoryFiles
   readonly #random: Random
   readonly #writings: Writings
@@ -215,7 +218,10 @@ export class UserDisk {
     }
 
     // Each change waits for a timer, so none completes after a crash has stopped the clock.
-    const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
+    const files = this.#lagging(
+      this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit())),
+      clock,
+    )
 
     const rename: typeof files.rename = (from, to) => {
       this.#copyUserActions(from, to)
@@ -226,6 +232,33 @@ export class UserDisk {
       { ...deps, files: { ...files, rename }, home, replacedFilesPath: home, clock, random, log },
       options,
     )
+  }
+
+  /** Makes the calls that examine or sync files wait for `lagMs`. */
+  #lagging(files: UserFiles, clock: Clock): UserFiles {
+    const lag = async (): Promise<void> => {
+      const lagMs = this.lagMs?.()
+      if (lagMs) await sleep(clock, lagMs)
+    }
+    const lagged = <A extends unknown[], R>(call: (...given: A) => Promise<R>) => {
+      return (...given: A): Promise<R> => {
+        if (!this.lagMs) return call(...given)
+        return lag()
+          .then(() => call(...given))
+          .finally(lag)
+      }
+    }
+
+    return {
+      ...files,
+      stat: lagged(files.stat),
+      statAll: lagged(files.statAll),
+      list: lagged(files.list),
+      add: lagged(files.add),
+      addAll: lagged(files.addAll),
+      sync: lagged(files.sync),
+      syncAll: lagged(files.syncAll),
+    }
   }
 
   /**

@@ -1,0 +1,139 @@
+// `sim busy`: one user saves, renames and deletes files on a machine that is starved of time, and whose program is
+// killed now and then. So edits fall between the steps of a scan, and kills between its commits. A second machine only
+// receives. With one writer, no conflict and no hold can be right.
+
+import type { Random } from '../../../base/random.ts'
+import { Judged } from '../judged.ts'
+import { PeerHistory } from '../peer/users.ts'
+import { fork, pick } from '../random.ts'
+import type { RunOptions, RunResult } from '../run.ts'
+import { type EngineMachine, Engines } from './engines.ts'
+import type { UserDisk } from './user-disk.ts'
+
+const directories = ['d0', 'd1']
+const paths = [
+  'f0',
+  'f1',
+  ...directories.flatMap((directory) => ['f0', 'f1', 'f2'].map((name) => `${directory}/${name}`)),
+]
+const pausesMs = [20, 100, 300, 700, 1_500, 4_000]
+/** How long a call to the user's disk takes, on its way there and again on its way back. */
+const lagsMs = [0, 0, 0, 0, 0, 0, 5, 30, 400]
+const killChance = 0.12
+/** Exceeds the pause between two scans. */
+const roundMs = 60_000
+const roundsMax = 10
+
+export async function runBusy({ seed, steps, isVerbose }: RunOptions): Promise<RunResult<PeerHistory>> {
+  const engines = new Engines({ seed, personalities: ['ext4', 'ext4'], isVerbose })
+  const { time, cluster, log } = engines
+  const [writer, reader] = engines.machines as [EngineMachine, EngineMachine]
+  const random = fork(cluster.random)
+  const history = new PeerHistory(() => time.nowMs)
+  const judged = new Judged()
+
+  for (const path of paths) writer.disk.write(path, `first ${path}`, { isPrivate: false })
+  await engines.start(writer)
+  await time.run(5_000)
+  await engines.start(reader, { joins: writer })
+
+  const lagRandom = fork(random)
+  writer.disk.lagMs = () => pick(lagRandom, lagsMs)
+  writer.peer.disk.faults.slowness = pick(random, [10, 100, 300])
+
+  let written = writer.disk.tree
+  for (let step = 0; step < steps && judged.findings.length === 0; step++) {
+    const description = edit(writer.disk, random, `text ${step}`)
+    if (description) history.end(history.begin(writer.peer.name, description))
+    written = writer.disk.tree
+
+    await time.run(pick(random, pausesMs) * random.unit())
+    await disturb(engines, random, history)
+    judge(writer, written, judged)
+  }
+
+  writer.disk.lagMs = undefined
+  writer.peer.disk.faults.slowness = 1
+  if (!writer.folder) await engines.start(writer)
+  await settle(engines)
+  for (const machine of engines.machines) judge(machine, written, judged)
+
+  const { findings, counts } = judged
+  return {
+    seed,
+    findings,
+    judged: counts,
+    history,
+    log,
+    digest: time.digest,
+    events: time.fired,
+    simulatedMs: time.nowMs,
+  }
+}
+
+/** Makes one change. Returns its description, or false if it was not possible. */
+function edit(disk: UserDisk, random: Random, text: string): string | false {
+  const roll = random.unit()
+  const path = pick(random, paths)
+  const to = pick(random, paths)
+  const options = { isPrivate: false }
+
+  if (roll < 0.45) return disk.write(path, text, options) && `writes '${text}' to ${path}`
+  if (roll < 0.8) return disk.rename(path, to) && `renames ${path} to ${to}`
+  if (roll < 0.88) return disk.remove(path) && `deletes ${path}`
+
+  if (roll < 0.97) {
+    const temporary = `${path}.new`
+    return disk.write(temporary, text, options) && disk.rename(temporary, path) && `replaces ${path} with '${text}'`
+  }
+
+  const [first, second] = directories as [string, string]
+  const isSwapped = disk.rename(first, 'swapping') && disk.rename(second, first) && disk.rename('swapping', second)
+  return isSwapped && `swaps ${first} and ${second}`
+}
+
+/** Starts the writer's program if it is stopped. Otherwise kills it, or lets the machines merge their states. */
+async function disturb(engines: Engines, random: Random, history: PeerHistory): Promise<void> {
+  const [writer, reader] = engines.machines as [EngineMachine, EngineMachine]
+  const { name } = writer.peer
+
+  if (!writer.folder) {
+    history.event(`${name} starts`)
+    await engines.start(writer)
+  } else if (random.unit() < killChance) {
+    history.event(`${name} is killed`)
+    engines.cluster.crash(writer.peer, { power: false })
+  } else {
+    await engines.merge(reader, writer)
+  }
+}
+
+/** Lets time pass until the machines have had the same state for a round. */
+async function settle(engines: Engines): Promise<void> {
+  const roots = (): string[] => engines.machines.map(({ folder }) => folder!.state.root)
+  for (let round = 0; round < roundsMax; round++) {
+    await engines.exchange()
+    const before = roots()
+    await engines.time.run(roundMs)
+    if (new Set([...before, ...roots()]).size === 1) return
+  }
+}
+
+/** Checks that a machine holds no file, and has exactly what the user has `written`. */
+function judge({ peer, disk, folder }: EngineMachine, written: UserDisk['tree'], judged: Judged): void {
+  const holds = (folder?.disk.status().held?.paths ?? []).map(({ path, reason }) => `${path} as ${reason}`)
+  judged.check('nothing is held', holds.length === 0, `${peer.name} holds ${holds.join(', ')}`)
+
+  const { tree } = disk
+  const differing = [...new Set([...tree.keys(), ...written.keys()])].filter(
+    (path) => tree.get(path) !== written.get(path),
+  )
+  const sentence = `${peer.name} differs from what the user wrote at ${differing.join(', ')}`
+  judged.check('the disks have what the user wrote', differing.length === 0, sentence)
+
+  judged.check(
+    'only changes of users are reported',
+    disk.inventions.length === 0,
+    `${peer.name} reported ${disk.inventions}`,
+  )
+}
