@@ -8,7 +8,7 @@ import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
 import type { Capabilities } from '../content/files/system/capabilities.ts'
 import type { PassedTime } from '../content/pins/retention.ts'
-import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
+import type { BlockReader, BlockWriter, DagOptions, Shareable } from '../core/ports.ts'
 import type { StoreRoom } from './space/headroom.ts'
 
 /** A file, link or directory in a folder. */
@@ -390,4 +390,9 @@ export interface EditOptions extends Abortable {
   isUnwritten?: ((path: string) => boolean) | undefined
   /** A `BlockWriter` that still buffers content of the edits. It is flushed with the new state, if there is one. */
   unflushed?: BlockWriter | undefined
+  /**
+   * Called only if the edits lead to a new state, with their tags. It must pass `commitWith` to one write of a table of
+   * the store, which then stores that state too.
+   */
+  commit?: ((tags: readonly (string | undefined)[], commitWith: Shareable['commitWith']) => Promise<void>) | undefined
 }

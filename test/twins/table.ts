@@ -1,7 +1,7 @@
 // An in-memory `Table`. Its data lasts as long as the object, so a test restarts a component by reopening it on the
 // same table. `failWrites` simulates a failing disk.
 import { compareByCodePoint, firstAtLeast } from '../../src/base/code-points.ts'
-import type { Table, TableOperation } from '../../src/core/ports.ts'
+import type { Shareable, Table, TableOperation } from '../../src/core/ports.ts'
 
 export class MemoryTable implements Table {
   readonly #entries = new Map<string, Uint8Array>()
@@ -42,8 +42,10 @@ export class MemoryTable implements Table {
     }
   }
 
-  async write(operations: TableOperation[]): Promise<void> {
-    this.prepare(operations)()
+  async write(operations: TableOperation[], { commitWith }: Shareable = {}): Promise<void> {
+    const rows = this.prepare(operations)
+    if (commitWith) await commitWith(rows)
+    else rows()
   }
 
   prepare(operations: TableOperation[]): () => void {

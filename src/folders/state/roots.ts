@@ -26,7 +26,7 @@ export interface RootsOptions {
   keeps?: Keeps
 }
 
-interface StateChange extends Pick<RootsChange, 'writer' | 'isDeferred'> {
+interface StateChange extends Pick<RootsChange, 'writer' | 'isDeferred' | 'rows'> {
   /** If set, the state that is being applied to the disk, which gets a root of its own in the same change. */
   stillApplying: CID | undefined
   /** The block from `listOf` with the change's new content. */

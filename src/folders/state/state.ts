@@ -13,7 +13,7 @@ import { handledElsewhere, missingBlock } from '../../base/failures.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { Turns } from '../../base/turns.ts'
 import { Block, codecs, keyOfBlock } from '../../core/block.ts'
-import type { BlockReader, BlockWriter, DagOptions, Deferrable } from '../../core/ports.ts'
+import type { BlockReader, BlockWriter, DagOptions, Deferrable, PreparedRows, Shareable } from '../../core/ports.ts'
 import { FoldersError, nothingThen } from '../errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from '../ignore/protection.ts'
 import { folderLimits } from '../limits.ts'
@@ -61,7 +61,7 @@ interface Origin extends Deferrable {
   isSmallEdit?: boolean
 }
 
-type ChangeRequest = RestoreOptions & EditOptions & Origin & { reader?: BlockReader | undefined }
+type ChangeRequest = RestoreOptions & Omit<EditOptions, 'commit'> & Origin & { reader?: BlockReader | undefined }
 
 interface ChangeOutcome<T> {
   /** The new state, or the current one if nothing has changed. */
@@ -69,7 +69,9 @@ interface ChangeOutcome<T> {
   /** The value for the caller. */
   result: T
   /** The entries that were written on this machine. */
-  items?: (Item | undefined)[]
+  items?: (Item | undefined)[] | undefined
+  /** Stores the new state by passing `commitWith` to a write of the caller's own. */
+  commit?: ((commitWith: Shareable['commitWith']) => Promise<void>) | undefined
 }
 
 /** The code that marks each kind of write in writer IDs. `notOnDisk` has yet to reach the disk, as after a restore. */
@@ -163,7 +165,7 @@ export class SharedState implements FolderState {
     return this.#turns.run(() => this.#progress.noteApplied(root, this.#cid))
   }
 
-  edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
+  edit(edits: readonly Edit[], { commit, ...options }: EditOptions = {}): Promise<(string | undefined)[]> {
     const isSmallEdit = edits.length <= folderLimits.pushEditsMax
     return this.#change({ ...options, isSmallEdit }, async (deps) => {
       const authors = { author: this.#authorFor('onDisk'), mover: this.#mover, isUnwritten: options.isUnwritten }
@@ -172,7 +174,7 @@ export class SharedState implements FolderState {
       const { state, tags } = await editAndFollow(withRules, base, edits, authors)
 
       for (const { path } of edits) this.#progress.noteEdited(path)
-      return { state, result: tags, items: edits.map(({ now }) => now) }
+      return { state, result: tags, items: edits.map(({ now }) => now), commit: commit?.bind(undefined, tags) }
     })
   }
 
@@ -504,8 +506,8 @@ export class SharedState implements FolderState {
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
 
       return await this.#blocks.during({ reader, signal, given: unflushed }, async (changing) => {
-        const { state, result, items = [] } = await work(changing)
-        if (state !== this.#state) await this.#storeAndSwitchTo(state, changing.writer, { ...origin, items })
+        const { state, result, items, commit } = await work(changing)
+        if (state !== this.#state) await this.#storeAndSwitchTo(state, changing.writer, { ...origin, items, commit })
         return result
       })
     })
@@ -515,7 +517,7 @@ export class SharedState implements FolderState {
   async #storeAndSwitchTo(
     state: State,
     writer: BlockWriter,
-    { joined, isSmallEdit, isDeferred, items }: Origin & { items: (Item | undefined)[] },
+    { joined, isSmallEdit, isDeferred, items = [], commit }: Origin & Pick<ChangeOutcome<unknown>, 'items' | 'commit'>,
   ): Promise<void> {
     const block = Block.of(codecs.dagCbor, encodeState(state))
     if (this.#cid?.equals(block.cid)) return
@@ -529,7 +531,8 @@ export class SharedState implements FolderState {
     // If the disk is still applying the previous state, keep that too, because the disk will report it as written.
     const stillApplying = this.#progress.stateOfLatestPass === this.#cid ? this.#cid : undefined
     const kept = { stillApplying, written: contentList?.cid, isOwn: !joined, writer, isDeferred }
-    await this.roots.keepState(block.cid, kept)
+    const keep = (rows?: PreparedRows): Promise<void> => this.roots.keepState(block.cid, { ...kept, rows })
+    await (commit ? commit(keep) : keep())
     this.nodes.flushed()
 
     const isReceivedUnchanged = joined?.equals(block.cid)

@@ -8,7 +8,7 @@
 // block store. The index then also keeps the total size of those files.
 import type { CID } from 'multiformats/cid'
 import type { FileId } from '../../../content/files/system/file-id.ts'
-import type { Deferrable, Table, TableOperation } from '../../../core/ports.ts'
+import type { Deferrable, Shareable, Table, TableOperation } from '../../../core/ports.ts'
 import type { Wanted } from '../../types.ts'
 import { endOf, hashOf } from './keys.ts'
 import { pathKey, RowKeys, unstoredKey } from './row-keys.ts'
@@ -355,7 +355,7 @@ export class FileIndex {
   }
 
   /** Applies changes atomically, and durably unless deferred. Calls that change the queue must not overlap. */
-  async write(changes: readonly IndexChange[], options?: Deferrable): Promise<void> {
+  async write(changes: readonly IndexChange[], options?: Deferrable & Shareable): Promise<void> {
     const queueGrowth = this.#queueGrowthOf(changes)
     const operations = changes.flatMap((change) => operationsOf(this.#keys, change))
 

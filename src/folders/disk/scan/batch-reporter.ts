@@ -56,8 +56,12 @@ export class BatchReporter {
     const batch: Batch = { read, statAtMs, inUse, hasWanted, renamed, suspects, replaced, recreated }
 
     const classified = await this.#classifier.classify(batch)
-    const shared = await this.#sharer.shareEdits(batch, classified, { writer, signal })
-    await this.#indexer.updateIndex(batch, classified, shared)
+    const batchEdits = await this.#sharer.editsOf(batch, classified)
+    await this.#indexer.flushFreshFiles(classified, batchEdits)
+    await this.#sharer.share(
+      { edits: batchEdits.edits, changesFor: (tags) => this.#indexer.changesOf(batch, classified, batchEdits, tags) },
+      { unflushed: writer, signal },
+    )
     for (const path of classified.damaged) onDamaged(path)
   }
 

@@ -1,18 +1,17 @@
 // Turns the user's changes in a batch into edits, and gives them to the folder's shared state.
 
-import type { Abortable } from '../../../base/abort.ts'
-import type { BlockWriter } from '../../../core/ports.ts'
 import type { Edit, EditOptions } from '../../types.ts'
 import { suspectEdit } from '../holds/bit-rot.ts'
 import { isOwnConflictCopy } from '../holds/existing-files.ts'
 import type { IndexChange } from '../index/file-index.ts'
+import { editAndIndex, type IndexedEdits } from '../index/indexed-edits.ts'
 import { enclosingDirectories } from '../moves/local/detect-replaced.ts'
 import { LateMoves } from '../moves/local/late-moves.ts'
 import type { Origin } from '../moves/local/renames.ts'
 import type { DiskParts } from '../parts.ts'
 import { StoredJournals } from '../sqlite/stored-journals.ts'
 import type { Stored } from '../storage.ts'
-import { type Batch, type Classified, entriesAmong, isPartlySelected, type SharedEdits } from './batch.ts'
+import { type Batch, type BatchEdits, type Classified, entriesAmong, isPartlySelected } from './batch.ts'
 import type { Read } from './reading.ts'
 
 export interface SharerHooks {
@@ -37,17 +36,13 @@ export class BatchSharer {
     this.lateMoves = new LateMoves(deps)
   }
 
-  /** Gives the state the user's changes that may be shared now, and the content of the suspect files. */
-  async shareEdits(
-    batch: Batch,
-    { differing, suspectFiles, changes }: Classified,
-    { writer, signal }: Abortable & { writer: BlockWriter },
-  ): Promise<SharedEdits> {
+  /** The edits for the user's changes that may be shared now, and for the content of the suspect files. */
+  async editsOf(batch: Batch, { differing, suspectFiles, changes }: Classified): Promise<BatchEdits> {
     const { root, storage } = this.#deps
     const { renamed, suspects } = batch
 
     const edited = await this.#sharableNow(differing, batch, changes)
-    const edits = [...this.#editsOf(edited, batch), ...(await this.#editsOfHiddenEntries(edited, renamed))]
+    const edits = [...this.#editsOfPaths(edited, batch), ...(await this.#editsOfHiddenEntries(edited, renamed))]
 
     // Check the root again before sharing, since paths that seemed deleted may be on a disk that was just unmounted.
     await root.require()
@@ -59,15 +54,23 @@ export class BatchSharer {
     await storage.record([...locations, ...this.#storedOf(changes)])
 
     const lateMoves = this.#hooks.isImporting() ? [] : this.lateMoves.link(edited, edits)
-    const allEdits = [...edits, ...lateMoves.map(({ edit }) => edit), ...suspectFiles.map(suspectEdit)]
-    const tags = await this.#share(allEdits, { signal, unflushed: writer })
-    await writer.flush()
-
-    // The tags are in the order of `allEdits`, which begins with one edit for each of `edited`.
     return {
-      edits: edits.map((edit, at) => ({ edit, result: edited[at], tag: tags[at] })),
-      lateMoves: lateMoves.map(({ entry }, at) => ({ entry, tag: tags[edits.length + at] })),
+      edits: [...edits, ...lateMoves.map(({ edit }) => edit), ...suspectFiles.map(suspectEdit)],
+      edited,
+      userEditCount: edits.length,
+      lateMoves: lateMoves.map(({ entry }) => entry),
     }
+  }
+
+  /** Gives edits to the state, and writes their index changes with it. */
+  async share(indexedEdits: IndexedEdits, options: Pick<EditOptions, 'signal' | 'unflushed'>): Promise<void> {
+    const { index, held, exclusions, spellings } = this.#deps
+    const isUnwritten = (stored: string): boolean => {
+      const path = spellings.local(stored)
+      return !index.get(path) && !held.has(path) && !exclusions.matchesRule(path, true)
+    }
+
+    await editAndIndex(this.#deps, indexedEdits, { ...options, isUnwritten })
   }
 
   /** Returns the differing paths that may be shared now, and adds holds to `changes`. */
@@ -91,7 +94,7 @@ export class BatchSharer {
   }
 
   /** One edit for each path, in order, followed by the deletions of the old names of partly selected directories. */
-  #editsOf(edited: readonly Read[], { read, renamed, replaced, recreated }: Batch): Edit[] {
+  #editsOfPaths(edited: readonly Read[], { read, renamed, replaced, recreated }: Batch): Edit[] {
     const { index, writer, clock } = this.#deps
 
     const enclosing = enclosingDirectories(index, read)
@@ -144,16 +147,5 @@ export class BatchSharer {
 
   #storedOf(changes: readonly IndexChange[]): Stored[] {
     return entriesAmong(changes).map(({ path, item, stat }) => this.#deps.storage.at(path, item, stat))
-  }
-
-  /** Gives edits to the state, and returns their tags. */
-  async #share(edits: readonly Edit[], options: EditOptions): Promise<(string | undefined)[]> {
-    const { state, index, held, exclusions, spellings } = this.#deps
-    const isUnwritten = (stored: string): boolean => {
-      const path = spellings.local(stored)
-      return !index.get(path) && !held.has(path) && !exclusions.matchesRule(path, true)
-    }
-
-    return edits.length > 0 ? await state.edit(edits, { ...options, isUnwritten }) : []
   }
 }

@@ -44,12 +44,16 @@ export interface Classified {
   changes: IndexChange[]
 }
 
-/** The edits of a batch after the state has accepted them. A tag identifies the version that an edit has created. */
-export interface SharedEdits {
-  /** `result` is what was read at the edit's path. It is undefined for an edit that only accompanies the others. */
-  edits: readonly { edit: Edit; result: Read | undefined; tag: string | undefined }[]
-  /** Moves whose new path was shared in an earlier batch. */
-  lateMoves: readonly { entry: IndexEntry; tag: string | undefined }[]
+/** What a batch gives to the state. */
+export interface BatchEdits {
+  /** In order: one for each of `edited`, those that accompany them, and those of `lateMoves` and of suspect files. */
+  edits: readonly Edit[]
+  /** The user's changes that are shared now. */
+  edited: readonly Read[]
+  /** The number of edits before those of `lateMoves`. */
+  userEditCount: number
+  /** The entries of moved paths that were shared in an earlier batch. */
+  lateMoves: readonly IndexEntry[]
 }
 
 export function entriesAmong(changes: readonly IndexChange[]): IndexEntry[] {

@@ -4,6 +4,7 @@ import type { FolderState } from '../../types.ts'
 import { statsAtOnce } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileIndex, IndexEntry } from '../index/file-index.ts'
+import { editAndIndex } from '../index/indexed-edits.ts'
 import { isFile } from './deletion-counts.ts'
 import type { DeletionPace } from './deletion-pace.ts'
 
@@ -36,6 +37,11 @@ export async function restoreDeleted(
     if (!isSameProgram) return
   }
 
-  const tags = await state.edit(entries.map(({ path, item }) => ({ path, before: undefined, now: item })))
-  await index.write(entries.map((entry, at) => ({ entry: { ...entry, tag: tags[at] } })))
+  await editAndIndex(
+    { state, index },
+    {
+      edits: entries.map(({ path, item }) => ({ path, before: undefined, now: item })),
+      changesFor: (tags) => entries.map((entry, at) => ({ entry: { ...entry, tag: tags[at] } })),
+    },
+  )
 }

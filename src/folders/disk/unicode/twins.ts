@@ -151,7 +151,7 @@ export class Twins {
     return all.values()
   }
 
-  async #edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]> {
+  async #edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
     const { state, spellings } = this.#deps
     const hasJoinedTag = ({ before, from }: Edit): boolean => isJoined(before) || isJoined(from?.tag)
     if (!spellings.foldsAnywhere && !edits.some(hasJoinedTag)) return await state.edit(edits, options)
@@ -159,7 +159,9 @@ export class Twins {
     const newPaths = edits.filter(({ before }) => before === undefined).map(({ path }) => path)
     const twinSets = await lookUpTwins(this.#deps, newPaths)
     const storedEdits = edits.map((edit) => storedEditsOf(edit, twinSets))
-    const storedTags = await state.edit(storedEdits.flat(), options)
+    const commit: EditOptions['commit'] =
+      options.commit && ((tags, commitWith) => options.commit!(localTagsOf(edits, storedEdits, tags), commitWith))
+    const storedTags = await state.edit(storedEdits.flat(), { ...options, commit })
     return localTagsOf(edits, storedEdits, storedTags)
   }
 
