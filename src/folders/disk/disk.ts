@@ -441,11 +441,15 @@ export class Disk implements FolderDisk {
     const { volumes, damage, rollbackDetector, turns } = this.#deps
     const rootStat = await this.#root.require()
 
-    // Recover in two parts. First finish interrupted directory moves, and look for a rollback of the disk and for lost
+    // Recover in two parts. First look for a rollback of the disk, finish interrupted directory moves, and look for lost
     // writes. Those checks rely on the times of directories, which the probe of the file system changes.
-    if (!this.#isRecovered) await turns.run(() => this.#puller.directoryMoves.finish())
-    if (!this.#isRecovered)
-      await turns.run(() => rollbackDetector.beforeWriting(rootStat).then(() => damage.suspect(rootStat)))
+    if (!this.#isRecovered) {
+      await turns.run(async () => {
+        await rollbackDetector.beforeWriting(rootStat)
+        await this.#puller.directoryMoves.finish()
+        await damage.suspect(rootStat)
+      })
+    }
 
     // Probe what the root's file system supports, unless that is known.
     await volumes.at(rootPath, rootStat)

@@ -144,7 +144,7 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
     leftovers: new Leftovers({ files, index, root, inspector, exclusions, destinations, followers, state, turns }),
     deletions,
     stubs: new Stubs(independentParts),
-    rollbackDetector: new RollbackDetector(independentParts),
+    rollbackDetector: new RollbackDetector({ ...independentParts, inspector }),
     localChanges: new LocalChanges({ ...independentParts, inspector }),
   }
 }

@@ -138,31 +138,26 @@ test('a large directory that has moved whole is no loss, and excuses only one of
   assert.equal(await endedBy(() => files.delete('/anna/c')), 120)
 })
 
-test('a rename in batches makes no further edit if only some of its rows were recorded', async (t) => {
+test('a rename in batches is shared only together with all of its rows', async (t) => {
   t.mock.property(folderLimits, 'smallEditsAtOnce', 10)
   t.mock.property(mapLimits, 'batchRows', 4)
-  const { write } = FileIndex.prototype
-  let writesLeft = -1
-  t.mock.method(FileIndex.prototype, 'write', function (changes, options) {
-    if (changes.length > 1 && writesLeft === 0) return Promise.reject(new Error('no power'))
-    if (changes.length > 1) writesLeft--
-    return write.call(this, changes, options)
-  })
-  for (const recorded of [1, 2, 3, 4]) {
-    const { anna, ben, rest, sync } = await pair(t, filesIn('old', 20))
-    let states = 0
-    anna.state.onChange(() => states++)
-    writesLeft = recorded
-    anna.rename('old', 'new')
-    await rest()
-    const { root: renamed } = anna.state
-    await anna.stop()
-    assert.deepEqual([writesLeft, states], [0, 1])
-    writesLeft = -1
-    await anna.start()
-    await sync()
-    assert.deepEqual([anna.state.root, anna.tree, ben.tree], [renamed, filesIn('new', 20), filesIn('new', 20)])
-  }
+  const { anna, ben, rest, sync } = await pair(t, filesIn('old', 20))
+  let states = 0
+  anna.state.onChange(() => states++)
+
+  anna.table.failWrites = new Error('no power')
+  anna.rename('old', 'new')
+  await rest()
+  await anna.stop().catch(() => {})
+  assert.equal(states, 0)
+
+  anna.table.failWrites = undefined
+  const writes = t.mock.method(FileIndex.prototype, 'write')
+  await anna.start()
+  await sync()
+  const withState = writes.mock.calls.filter(({ arguments: [, options] }) => options?.commitWith)
+  const rows = withState.flatMap(({ arguments: [changes] }) => changes).filter(({ entry, forget }) => entry || forget)
+  assert.deepEqual([states, rows.length, anna.tree, ben.tree], [1, 42, filesIn('new', 20), filesIn('new', 20)])
 })
 
 test('a file that keeps changing does not hide the deletion of a renamed directory', () => {

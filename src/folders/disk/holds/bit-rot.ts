@@ -41,6 +41,21 @@ export function toBeRead(stat: FileStat, diskStat: FileStat | Error | undefined)
   return mayBeWritten ? withMark(stat, maybeWrittenMs) : unverified(stat)
 }
 
+/**
+ * True if a path still had its inspected stat `after` it was read. Otherwise the content may be of another moment than
+ * the stat, and the two together would look like bit rot. Pure.
+ */
+export function wasReadAsInspected(
+  { diskStat, volume }: Pick<Inspected, 'diskStat' | 'volume'>,
+  after: FileStat | Error | undefined,
+): boolean {
+  if (!diskStat || !after || after instanceof Error || !hasSameBytes(diskStat, after)) return false
+
+  // The ctime also shows that the file has left and returned. But reading a placeholder downloads it, which changes it.
+  const comparesCtime = hasUsableCtime(volume) && !diskStat.isPlaceholder
+  return !comparesCtime || diskStat.changedMs === after.changedMs
+}
+
 /** The paths of those files that a program may go on writing to without a trace in their times. */
 export async function mayChangeUnseen(
   inspector: Inspector,

@@ -1,7 +1,10 @@
 // The file times that show that a folder's disk is older than this machine's index of it (rollback.ts). The index has
 // the last known state of each path.
+import { chunksOf } from '../../../base/parallel.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
-import type { Inspected } from '../fs/inspected.ts'
+import { withAncestors } from '../../map/moved-directories.ts'
+import { type Inspected, isInaccessible } from '../fs/inspected.ts'
+import { type Inspector, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
@@ -46,32 +49,48 @@ export function isOlderThanIndex(
   return isReplaced && isEarlier(ancestorStat.mtimeMs)
 }
 
-type Deps = Pick<DirectoryTimesDeps, 'files' | 'root'>
+export interface RollbackEvidenceDeps extends Pick<DirectoryTimesDeps, 'files' | 'index' | 'root' | 'clock'> {
+  inspector: Pick<Inspector, 'at'>
+}
 
-/** Finds the directory times that `isOlderThanIndex` needs during one scan. */
+/** The top directory before potluck wrote to it. */
+interface OriginalRoot {
+  /** When its examination began. */
+  atMs: number
+  /** Indexed names that it lacked before `stat` was taken. */
+  missing: ReadonlySet<string>
+  stat: FileStat
+}
+
+/**
+ * Finds the directory times that `isOlderThanIndex` needs during one scan. A directory's time is evidence only about a
+ * state that was observed before it. A stat from just before a user's rename or deletion would look like a rollback.
+ */
 export class RollbackEvidence {
-  readonly #deps: Deps
-  /** The top directory's stat and names before potluck wrote to it. */
-  #originalRoot: { stat: FileStat; names: Promise<ReadonlySet<string> | undefined> } | undefined
+  readonly #deps: RollbackEvidenceDeps
+  #originalRoot: OriginalRoot | undefined
   /** Replaced directories, with the modification times of their parents. */
   readonly #replacedAtMs = new Map<string, number>()
 
-  constructor(deps: Deps) {
+  constructor(deps: RollbackEvidenceDeps) {
     this.#deps = deps
   }
 
   /** Call it before potluck writes to the top directory, which changes its times. */
-  rememberRoot(rootStat: FileStat): void {
-    const { files, root } = this.#deps
-    if (this.#originalRoot?.stat.fingerprint === rootStat.fingerprint) return
+  async rememberRoot({ fingerprint, mtimeMs }: FileStat): Promise<void> {
+    const { files, index, root, clock } = this.#deps
+    if (this.#originalRoot?.stat.fingerprint === fingerprint) return
 
-    // Not awaited, so that the listing does not delay the start of watching.
-    const names = files.list(root.path).then(
-      (listed) => new Set(listed.names.map((name) => name.normalize())),
-      // The scan reports a root that cannot be listed.
-      () => undefined,
-    )
-    this.#originalRoot = { stat: rootStat, names }
+    // Watching starts only afterwards, so skip the files whose absence could be no evidence.
+    const atMs = clock.nowMs()
+    const telling = index.in('').filter((entry) => entry.item.type === 'folder' || indexedAtMs(entry) > mtimeMs)
+    const missing = new Set<string>()
+    for (const entries of chunksOf(telling, statsAtOnce)) {
+      const stats = await files.statAll(entries.map(({ path }) => root.at(path)))
+      for (const [at, { path }] of entries.entries()) if (!stats[at]) missing.add(path)
+    }
+
+    this.#originalRoot = { atMs, missing, stat: await root.require() }
   }
 
   clear(): void {
@@ -84,31 +103,56 @@ export class RollbackEvidence {
     const isReplaced = diskStat?.kind === 'folder' && entry && entry.stat.fingerprint !== diskStat.fingerprint
     if (!isReplaced || !parent) return
 
-    const originalTop = parentOf(path) === '' ? this.#originalRoot?.stat : undefined
+    const originalTop = parentOf(path) === '' ? this.#originalRootFor(diskStat) : undefined
     this.#replacedAtMs.set(path, (originalTop ?? parent).mtimeMs)
   }
 
   /**
-   * The stat of the nearest existing directory above a path. If that is the top directory, its stat from before potluck
+   * Examines the directories above paths that were inspected earlier, and notes the replaced ones. Returns the stats of
+   * those that exist, by path.
+   */
+  async examineAbove(paths: readonly Inspected[]): Promise<Map<string, FileStat>> {
+    const { inspector, root } = this.#deps
+    const directories = [...withAncestors(paths.map(({ path }) => parentOf(path)))].filter((path) => path !== '')
+
+    const stats = new Map<string, FileStat>()
+    for (const directory of await inspector.at(directories)) {
+      // If a directory cannot be examined, the one above it stands in for it.
+      if (isInaccessible(directory) || directory.diskStat?.kind !== 'folder') continue
+
+      stats.set(directory.path, directory.diskStat)
+      this.noteIfReplaced(directory)
+    }
+    return stats.set('', await root.require())
+  }
+
+  /**
+   * The stat of the nearest of `directories` above a path. If that is the top directory, its stat from before potluck
    * wrote to it is preferred, because those writes have changed its times.
    */
-  async statAbove(
-    { path, diskStat, parent }: Inspected,
-    cache: Map<string, FileStat | undefined>,
-  ): Promise<FileStat | undefined> {
+  statAbove({ path, diskStat }: Inspected, directories: ReadonlyMap<string, FileStat>): FileStat | undefined {
     const [topLevelName = '', ...below] = path.split('/')
-    const isTopLevel = below.length === 0
-    const originalRoot = this.#originalRoot
 
-    if (originalRoot && diskStat && isTopLevel) return originalRoot.stat
+    const originalTop = diskStat && below.length === 0 ? this.#originalRootFor(diskStat) : undefined
+    if (originalTop) return originalTop
 
     // Use the top directory's original times for a missing path only if its name was already missing then.
-    if (originalRoot && !diskStat) {
-      const originalNames = await originalRoot.names
-      if (originalNames && !originalNames.has(topLevelName.normalize())) return originalRoot.stat
-    }
+    if (!diskStat && this.#originalRoot?.missing.has(topLevelName)) return this.#originalRoot.stat
 
-    return parent ?? (await this.#nearestDirectory(parentOf(path), cache))
+    let above = parentOf(path)
+    while (above !== '' && !directories.has(above)) above = parentOf(above)
+    return directories.get(above)
+  }
+
+  /** The top directory's original stat, unless this entry of it may have been put there later. */
+  #originalRootFor(diskStat: FileStat): FileStat | undefined {
+    if (!this.#originalRoot) return undefined
+
+    const { atMs, stat } = this.#originalRoot
+    const changedMs = diskStat.directoryChangedMs ?? diskStat.changedMs
+    const isNewerThanRoot = changedMs > (stat.directoryChangedMs ?? 0)
+    const hasChangedSince = isNewerThanRoot && changedMs + diskLimits.timesApartMs >= atMs
+    return hasChangedSince ? undefined : stat
   }
 
   /**
@@ -121,17 +165,5 @@ export class RollbackEvidence {
       if (replacedAtMs + diskLimits.timesApartMs >= sinceMs) return true
     }
     return false
-  }
-
-  async #nearestDirectory(path: string, cache: Map<string, FileStat | undefined>): Promise<FileStat | undefined> {
-    const { files, root } = this.#deps
-    if (cache.has(path)) return cache.get(path)
-
-    // If the directory cannot be examined, the one above it stands in for it.
-    let stat = await files.stat(root.at(path)).catch(() => undefined)
-    if (stat?.kind !== 'folder') stat = path === '' ? undefined : await this.#nearestDirectory(parentOf(path), cache)
-
-    cache.set(path, stat)
-    return stat
   }
 }

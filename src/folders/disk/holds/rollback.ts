@@ -18,9 +18,9 @@ import type { Read } from '../scan/reading.ts'
 import { SelectionMark, type SelectionMarkDeps } from '../selection/mark.ts'
 import { DirectoryTimes, type DirectoryTimesDeps } from './directory-times.ts'
 import type { HeldFiles } from './held-files.ts'
-import { indexedAtMs, isOlderThanIndex, RollbackEvidence } from './rollback-evidence.ts'
+import { indexedAtMs, isOlderThanIndex, RollbackEvidence, type RollbackEvidenceDeps } from './rollback-evidence.ts'
 
-interface RollbackDetectorDeps extends DirectoryTimesDeps, SelectionMarkDeps {
+interface RollbackDetectorDeps extends DirectoryTimesDeps, SelectionMarkDeps, RollbackEvidenceDeps {
   held: HeldFiles
   log: Log
 }
@@ -58,7 +58,7 @@ export class RollbackDetector {
    */
   async beforeWriting(rootStat: FileStat): Promise<void> {
     await this.beginScan()
-    this.#evidence.rememberRoot(rootStat)
+    await this.#evidence.rememberRoot(rootStat)
   }
 
   async beginScan(): Promise<void> {
@@ -151,13 +151,17 @@ export class RollbackDetector {
 
   async #lookForRollback(edited: readonly Read[]): Promise<void> {
     const { clock, held } = this.#deps
-    const directories = new Map<string, FileStat | undefined>()
-    for (const { inspected } of edited) {
-      const changedMs = indexedAtMs(inspected.entry)
-      if (!changedMs || held.has(inspected.path) || this.#evidence.wasReplacedByUser(inspected.path, changedMs))
-        continue
+    const indexed = edited
+      .map(({ inspected }) => inspected)
+      .filter(({ path, entry }) => indexedAtMs(entry) && !held.has(path))
+    if (indexed.length === 0) return
 
-      const ancestorStat = await this.#evidence.statAbove(inspected, directories)
+    const directories = await this.#evidence.examineAbove(indexed)
+    for (const inspected of indexed) {
+      const changedMs = indexedAtMs(inspected.entry)
+      if (this.#evidence.wasReplacedByUser(inspected.path, changedMs)) continue
+
+      const ancestorStat = this.#evidence.statAbove(inspected, directories)
       if (isOlderThanIndex(inspected, ancestorStat, clock.nowMs())) this.#noteRollback(changedMs)
     }
   }

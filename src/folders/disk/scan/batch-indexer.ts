@@ -37,7 +37,9 @@ export class BatchIndexer {
     const changes = [...classified.changes]
     for (const [at, { path, now }] of edits.slice(0, userEditCount).entries()) {
       const result = edited[at]
-      changes.push(now && result ? { entry: this.entryOf(result, { tag: tags[at] }, batch.statAtMs) } : { forget: path })
+      changes.push(
+        now && result ? { entry: this.entryOf(result, { tag: tags[at] }, batch.statAtMs) } : { forget: path },
+      )
 
       // Cancel the queued removal of a deselected file that has changed. It must stay until that change is safe too.
       if (batch.hasWanted && !this.#deps.exclusions.selected.has(path)) changes.push({ done: path })
@@ -45,7 +47,9 @@ export class BatchIndexer {
 
     // Mark the entries of files that are in use, since they may change without a trace in their times.
     const markedChanges = changes.map((change) => marked(change, batch.inUse))
-    const lateMoveChanges = lateMoves.map((entry, at) => ({ entry: { ...entry, tag: tags[userEditCount + at] ?? entry.tag } }))
+    const lateMoveChanges = lateMoves.map((entry, at) => ({
+      entry: { ...entry, tag: tags[userEditCount + at] ?? entry.tag },
+    }))
     return [...markedChanges, ...lateMoveChanges, ...classified.suspectFiles.map(suspectHold)]
   }
 

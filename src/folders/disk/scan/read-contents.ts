@@ -1,4 +1,5 @@
-// Reads the contents of changed files and symbolic links into blocks, for read-items.ts.
+// Reads the contents of changed files and symbolic links into blocks, for read-items.ts. A content is returned only if
+// its path still has the inspected stat afterwards, so that the two are one observation.
 import { chunksOf } from '../../../base/parallel.ts'
 import type { AddRun } from '../../../content/files/add/add-run.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -6,10 +7,11 @@ import { type Part, partOf, symlinkBlock } from '../../../content/files/unixfs/u
 import { limits } from '../../../core/limits.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { folderLimits } from '../../limits.ts'
-import { type Content, hasSameBytes } from '../decide.ts'
+import type { Content } from '../decide.ts'
 import type { Inspected } from '../fs/inspected.ts'
 import type { FileStat } from '../fs/user-files.ts'
-import { hasDatabaseSize } from '../sqlite/journals.ts'
+import { wasReadAsInspected } from '../holds/bit-rot.ts'
+import { changedWhileRead } from '../sqlite/databases.ts'
 import type { ReadingDeps } from './reading.ts'
 
 /** Reads small files in batches, and returns their contents by path. The caller reads any omitted file by itself. */
@@ -25,32 +27,26 @@ export async function addSmall(
     diskStat.sizeBytes <= limits.inlineBytesMax &&
     journals.paths.length === 0
 
-  const smallPaths = changed
-    .filter((inspected) => isSmall(inspected) && !movedContent(deps, inspected))
-    .map(({ path }) => path)
+  const small = changed.filter((inspected) => isSmall(inspected) && !movedContent(deps, inspected))
 
   const contents = new Map<string, Content>()
-  const isWorthBatching = smallPaths.length > 1
-  const batches = isWorthBatching ? chunksOf(smallPaths, folderLimits.editsAtOnce) : []
-  for (const paths of batches) {
-    const places = paths.map((path) => root.at(path))
+  const isWorthBatching = small.length > 1
+  const batches = isWorthBatching ? chunksOf(small, folderLimits.editsAtOnce) : []
+  for (const batch of batches) {
+    const places = batch.map(({ path }) => root.at(path))
     const parts = await files.addAll(run, places)
-    for (const [at, part] of parts.entries()) {
-      if (part) contents.set(paths[at]!, contentOf(part))
-    }
-  }
+    const statsAfter = await files.statAll(places)
 
-  // Drop possible databases that have changed since they were inspected, because a transaction may have begun.
-  const possibleDatabases = changed.filter(({ path, diskStat }) => contents.has(path) && hasDatabaseSize(diskStat!))
-  const latestStats = await files.statAll(possibleDatabases.map(({ path }) => root.at(path)))
-  for (const [at, { path, diskStat }] of possibleDatabases.entries()) {
-    const stat = latestStats[at]
-    if (!stat || stat instanceof Error || !hasSameBytes(diskStat!, stat)) contents.delete(path)
+    for (const [at, inspected] of batch.entries()) {
+      const part = parts[at]
+      if (part && wasReadAsInspected(inspected, statsAfter[at])) contents.set(inspected.path, contentOf(part))
+    }
   }
 
   return contents
 }
 
+/** Throws FILE_CHANGED if the path has changed since it was inspected, and read errors. */
 export async function readContent(
   deps: ReadingDeps,
   run: AddRun,
@@ -58,12 +54,21 @@ export async function readContent(
   diskStat: FileStat,
 ): Promise<Content> {
   const { files, root, databases } = deps
-  if (diskStat.kind === 'file') {
-    // `databases.add` takes any file. For a database, it includes the commits in the write-ahead log.
-    return movedContent(deps, inspected) ?? contentOf(await databases.add(run, inspected.path, diskStat))
-  }
+  const moved = movedContent(deps, inspected)
+  if (moved) return moved
 
-  const target = await files.readLink(root.at(inspected.path))
+  // `databases.add` takes any file. For a database, it includes the commits in the write-ahead log.
+  const place = root.at(inspected.path)
+  const content =
+    diskStat.kind === 'file'
+      ? contentOf(await databases.add(run, inspected.path, diskStat))
+      : await addLink(run, await files.readLink(place))
+
+  if (!wasReadAsInspected(inspected, await files.stat(place))) throw changedWhileRead(place)
+  return content
+}
+
+async function addLink(run: AddRun, target: Uint8Array): Promise<Content> {
   const block = symlinkBlock(defaultProfile, target)
   await run.put(block)
   return { cid: block.cid, dagBytes: partOf(block, 0).tsize, sizeBytes: target.byteLength }

@@ -99,11 +99,7 @@ export class Rehash {
     const { index, root } = this.#deps
     const paths = places.map((place) => relative(root.path, place).replaceAll(sep, '/'))
     const verified = paths.flatMap((path) => index.get(path) ?? []).filter(isVerified)
-
-    const inspected = verified.length > 0 ? await this.#deps.inspector.at(verified.map(({ path }) => path)) : []
-    const isAsBefore = (each: Inspected | Inaccessible, { stat }: IndexEntry): boolean =>
-      !isInaccessible(each) && isSameStat(stat, each.diskStat)
-    await this.#markForReading(verified.filter((entry, at) => isAsBefore(inspected[at]!, entry)))
+    await this.#markForReading(verified)
   }
 
   /** Rehashes the files that follow `afterPath`, or all without it. Stops at `untilMs`, and records how far it got. */
@@ -170,9 +166,17 @@ export class Rehash {
     return new Set(marked.map(({ path }) => path)).difference(stillOpen)
   }
 
-  /** Marks files to be read again. It uses one write, so that the scanner recognizes two files that were swapped. */
+  /**
+   * Has files read again. It uses one write, so that the scanner recognizes two files that were swapped. A file whose
+   * stat has changed meanwhile is not marked, since the mark would erase the ctime that shows the edit.
+   */
   async #markForReading(changed: readonly IndexEntry[]): Promise<void> {
-    await this.#update(changed, (entry) => ({ ...entry, stat: unverified(entry.stat) }))
+    const inspected = changed.length > 0 ? await this.#deps.inspector.at(changed.map(({ path }) => path)) : []
+    const isAsBefore = (each: Inspected | Inaccessible, { stat }: IndexEntry): boolean =>
+      !isInaccessible(each) && isSameStat(stat, each.diskStat)
+
+    const untouched = changed.filter((entry, at) => isAsBefore(inspected[at]!, entry))
+    await this.#update(untouched, (entry) => ({ ...entry, stat: unverified(entry.stat) }))
     for (const { path } of changed) this.#deps.onChanged(path)
   }
 

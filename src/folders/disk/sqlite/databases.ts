@@ -130,7 +130,10 @@ export class Databases {
     return inTransaction
   }
 
-  /** Adds the file that `stat` describes, with the commits of its log, if any. Throws FILE_CHANGED and read errors. */
+  /**
+   * Adds the file that `stat` describes, with the commits of its log, if any. Throws FILE_CHANGED and read errors. The
+   * result is valid only if the file still has that stat afterwards: a checkpoint or a transaction may have begun.
+   */
   async add(run: AddRun, path: string, stat: FileStat): Promise<Part> {
     const { files, root } = this.#deps
     const fullPath = root.at(path)
@@ -138,13 +141,7 @@ export class Databases {
     // `withJournal` sets `stat.journal` for a database that has a write-ahead log.
     const hasLog = stat.journal !== undefined
     const snapshot = hasLog ? await snapshotLock.run(() => this.#snapshot(run, fullPath, stat)) : undefined
-    const part = snapshot ?? (await files.add(run, fullPath))
-    if (!hasDatabaseSize(stat)) return part
-
-    // Check that the file is unchanged, since a checkpoint or a transaction may have begun after `stat` was taken.
-    const after = await files.stat(fullPath)
-    if (!after || !hasSameBytes(stat, after)) throw changedWhileRead(fullPath)
-    return part
+    return snapshot ?? (await files.add(run, fullPath))
   }
 
   /** Adds the database as a checkpoint would leave it. Undefined if its log has no commit. */
@@ -208,6 +205,6 @@ export function withJournal(stat: FileStat, { wal }: Journals): FileStat {
   return { ...stat, mtimeMs: Math.max(stat.mtimeMs, wal.mtimeMs), journal: `${wal.fingerprint} ${wal.sizeBytes}` }
 }
 
-function changedWhileRead(path: string): FilesError {
+export function changedWhileRead(path: string): FilesError {
   return new FilesError('FILE_CHANGED', `'${path}' changed while it was being read`, { retryable: true })
 }
