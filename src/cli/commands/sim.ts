@@ -19,7 +19,7 @@ import { simSweep, sweepFlags } from './sim-sweep.ts'
 
 const summary =
   "run a simulation: 'peer', 'claims', 'records', 'reads', 'names', 'overload', 'crowd', 'pins', 'feeds', 'folders', " +
-  "'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' " +
+  "'filesystems', 'busy', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' " +
   '(fault simulations, which check guarantees under injected faults), ' +
   "'members' (traffic by cluster size), " +
   "'network' (lookups, latency and memory of hundreds of real peers with churn), " +
@@ -30,7 +30,7 @@ const summary =
 
 const stepsDefaults = [
   'default 200',
-  'pool, disks, feeds: 60',
+  'pool, disks, feeds, busy: 60',
   'filesystems, rights: 40',
   'claims: 24',
   'kits: 16',
@@ -47,6 +47,7 @@ const bugsBySimulation = [
   'pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity',
   'rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid',
   'filesystems: rounds-file-ids',
+  'busy: indexes-later, trusts-early-stats or trusts-early-directories',
   'history: reuses-counters',
   'claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash',
   'peer: those of pool, rights, history and claims, stages-nothing or overwrites-the-register',
@@ -68,7 +69,7 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--peers <count>',
-        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; crowd: 8; claims, filesystems, disks, locks, overload: 3)',
+        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; crowd: 8; claims, filesystems, disks, locks, overload: 3; busy: always 2)',
       ],
       ['--steps <count>', `fault simulations: client operations per run (${stepsDefaults})`],
       [
@@ -100,6 +101,7 @@ export const registerSim: Register = (parent) =>
 
       if (name === 'records') await simRecords(output, signal, flags)
       else if (name === 'filesystems') await simFileSystems(output, signal, flags)
+      else if (name === 'busy') await simBusy(output, signal, flags)
       else if (name === 'crowd') await simCrowd(output, signal, flags)
       else if (Object.hasOwn(presets, name)) await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
@@ -111,7 +113,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'names', 'overload', 'crowd', 'pins', 'feeds', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'names', 'overload', 'crowd', 'pins', 'feeds', 'folders', 'filesystems', 'busy', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })
@@ -150,6 +152,16 @@ async function simFileSystems(output: Output, signal: AbortSignal, flags: Flags)
 
   const size = { peers: 3, steps: 40, peersMin: 1 }
   const simulation = { name: 'filesystems', size, bugs: fileSystemBugs, run: runFileSystems, storyOf: peerStoryOf }
+  await printReport(output, await runSeeded(simulation, output, signal, flags))
+}
+
+async function simBusy(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
+  const { runBusy } = await import('../../lab/sim/folders/busy.ts')
+  const { busyBugs } = await import('../../lab/sim/folders/busy-bugs.ts')
+  const { peerStoryOf } = await import('../../lab/sim/peer/run.ts')
+
+  const size = { peers: 2, steps: 60, peersMin: 2 }
+  const simulation = { name: 'busy', size, bugs: busyBugs, run: runBusy, storyOf: peerStoryOf }
   await printReport(output, await runSeeded(simulation, output, signal, flags))
 }
 

@@ -2,11 +2,13 @@
 // killed now and then. So edits fall between the steps of a scan, and kills between its commits. A second machine only
 // receives. With one writer, no conflict and no hold can be right.
 
+import { sleep } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
 import { Judged } from '../judged.ts'
 import { PeerHistory } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
 import type { RunOptions, RunResult } from '../run.ts'
+import { type BusyBug, bugs } from './busy-bugs.ts'
 import { type EngineMachine, Engines } from './engines.ts'
 import type { UserDisk } from './user-disk.ts'
 
@@ -18,13 +20,21 @@ const paths = [
 ]
 const pausesMs = [20, 100, 300, 700, 1_500, 4_000]
 /** How long a call to the user's disk takes, on its way there and again on its way back. */
-const lagsMs = [0, 0, 0, 0, 0, 0, 5, 30, 400]
-const killChance = 0.12
+const lagsMs = [0, 0, 0, 0, 0, 0, 0, 0, 5, 30, 400]
+/** How long an edit or a kill waits for the step of the program that it is meant to interrupt. */
+const ambushMs = 3_000
+const killChance = 0.2
 /** Exceeds the pause between two scans. */
 const roundMs = 60_000
 const roundsMax = 10
 
-export async function runBusy({ seed, steps, isVerbose }: RunOptions): Promise<RunResult<PeerHistory>> {
+export async function runBusy({
+  seed,
+  steps,
+  bug,
+  isVerbose,
+}: RunOptions & { bug?: BusyBug | undefined }): Promise<RunResult<PeerHistory>> {
+  using _ = bug && bugs[bug]()
   const engines = new Engines({ seed, personalities: ['ext4', 'ext4'], isVerbose })
   const { time, cluster, log } = engines
   const [writer, reader] = engines.machines as [EngineMachine, EngineMachine]
@@ -37,23 +47,20 @@ export async function runBusy({ seed, steps, isVerbose }: RunOptions): Promise<R
   await time.run(5_000)
   await engines.start(reader, { joins: writer })
 
-  const lagRandom = fork(random)
-  writer.disk.lagMs = () => pick(lagRandom, lagsMs)
-  writer.peer.disk.faults.slowness = pick(random, [10, 100, 300])
-
+  const starved = new Starved(engines, writer, fork(random))
   let written = writer.disk.tree
   for (let step = 0; step < steps && judged.findings.length === 0; step++) {
-    const description = edit(writer.disk, random, `text ${step}`)
+    const examined = random.unit() < 0.5 ? await starved.untilExamining() : undefined
+    const description = edit(writer.disk, random, examined ?? pick(random, paths), `text ${step}`)
     if (description) history.end(history.begin(writer.peer.name, description))
     written = writer.disk.tree
 
     await time.run(pick(random, pausesMs) * random.unit())
-    await disturb(engines, random, history)
+    await disturb(engines, starved, random, history)
     judge(writer, written, judged)
   }
 
-  writer.disk.lagMs = undefined
-  writer.peer.disk.faults.slowness = 1
+  starved.end()
   if (!writer.folder) await engines.start(writer)
   await settle(engines)
   for (const machine of engines.machines) judge(machine, written, judged)
@@ -71,14 +78,71 @@ export async function runBusy({ seed, steps, isVerbose }: RunOptions): Promise<R
   }
 }
 
+/** Slows a machine's commits and its calls to the user's disk, and finds the moments between its program's steps. */
+class Starved {
+  readonly #engines: Engines
+  readonly #machine: EngineMachine
+  readonly #random: Random
+  /** Gets each of `paths` that a call is about to examine, or has just examined. True makes the call stall. */
+  #onPath: ((path: string) => boolean) | undefined
+
+  constructor(engines: Engines, machine: EngineMachine, random: Random) {
+    this.#engines = engines
+    this.#machine = machine
+    this.#random = random
+
+    machine.peer.disk.faults.slowness = pick(random, [10, 100, 300])
+    machine.disk.lag = async (given) => {
+      const { run } = machine.peer
+      const path = pick(
+        random,
+        given.filter((each) => paths.includes(each)),
+      )
+      const isStalled = path !== undefined && this.#onPath?.(path)
+      const lagMs = isStalled ? 1 : pick(random, lagsMs)
+      if (run && lagMs > 0) await sleep(run.clock, lagMs)
+    }
+  }
+
+  /** Lets time pass until the program is at one of its next few steps with a file, and returns that file's path. */
+  async untilExamining(): Promise<string | undefined> {
+    let skipped = Math.floor(this.#random.unit() * 8)
+    const path = await this.#until<string>((resolve) => {
+      this.#onPath = (path) => {
+        const isReached = skipped-- === 0
+        if (isReached) resolve(path)
+        return isReached
+      }
+    })
+    this.#onPath = undefined
+    return path
+  }
+
+  /** Lets time pass until the folder has a new state. */
+  async untilShared(): Promise<void> {
+    await this.#until<void>((resolve) => this.#machine.folder?.state.onChange(resolve))
+  }
+
+  end(): void {
+    this.#machine.disk.lag = undefined
+    this.#machine.peer.disk.faults.slowness = 1
+  }
+
+  #until<T>(listen: (resolve: (value: T) => void) => void): Promise<T | undefined> {
+    const { promise, resolve } = Promise.withResolvers<T | undefined>()
+    listen(resolve)
+    this.#engines.time.schedule(ambushMs, () => resolve(undefined))
+    return this.#engines.call(promise)
+  }
+}
+
 /** Makes one change. Returns its description, or false if it was not possible. */
-function edit(disk: UserDisk, random: Random, text: string): string | false {
+function edit(disk: UserDisk, random: Random, path: string, text: string): string | false {
   const roll = random.unit()
-  const path = pick(random, paths)
   const to = pick(random, paths)
   const options = { isPrivate: false }
 
-  if (roll < 0.45) return disk.write(path, text, options) && `writes '${text}' to ${path}`
+  if (roll < 0.5) return disk.write(path, text, options) && `writes '${text}' to ${path}`
   if (roll < 0.8) return disk.rename(path, to) && `renames ${path} to ${to}`
   if (roll < 0.88) return disk.remove(path) && `deletes ${path}`
 
@@ -92,8 +156,8 @@ function edit(disk: UserDisk, random: Random, text: string): string | false {
   return isSwapped && `swaps ${first} and ${second}`
 }
 
-/** Starts the writer's program if it is stopped. Otherwise kills it, or lets the machines merge their states. */
-async function disturb(engines: Engines, random: Random, history: PeerHistory): Promise<void> {
+/** Starts the writer's program if it is stopped. Otherwise kills it, or has the other machine merge its state. */
+async function disturb(engines: Engines, starved: Starved, random: Random, history: PeerHistory): Promise<void> {
   const [writer, reader] = engines.machines as [EngineMachine, EngineMachine]
   const { name } = writer.peer
 
@@ -101,6 +165,7 @@ async function disturb(engines: Engines, random: Random, history: PeerHistory): 
     history.event(`${name} starts`)
     await engines.start(writer)
   } else if (random.unit() < killChance) {
+    if (random.unit() < 0.5) await starved.untilShared()
     history.event(`${name} is killed`)
     engines.cluster.crash(writer.peer, { power: false })
   } else {

@@ -5,7 +5,7 @@
 // Every file that a user writes has a text, by which it is tracked. The checkers read two results: `owed` has the texts
 // that the folder must not lose, and `inventions` the changes that the engine has reported although no user made them.
 
-import { type Clock, sleep } from '../../../base/clock.ts'
+import { sleep } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { isAsidePath } from '../../../folders/disk/apply/aside-places.ts'
@@ -67,8 +67,11 @@ export class UserDisk {
   /** How many reported changes were checked. */
   checked = 0
   onEdits: EditsListener | undefined
-  /** While set, each of the program's calls waits this long before it reaches the disk, and again before it returns. */
-  lagMs: (() => number) | undefined
+  /**
+   * While set, the program's calls wait for it before they reach the disk, and again before they return. It gets their
+   * paths below `root`, and resolves when the call may go on.
+   */
+  lag: ((paths: string[]) => Promise<void>) | undefined
   readonly #files: MemoryFiles
   readonly #random: Random
   readonly #writings: Writings
@@ -218,10 +221,7 @@ export class UserDisk {
     }
 
     // Each change waits for a timer, so none completes after a crash has stopped the clock.
-    const files = this.#lagging(
-      this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit())),
-      clock,
-    )
+    const files = this.#lagging(this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit())))
 
     const rename: typeof files.rename = (from, to) => {
       this.#copyUserActions(from, to)
@@ -234,18 +234,18 @@ export class UserDisk {
     )
   }
 
-  /** Makes the calls that examine or sync files wait for `lagMs`. */
-  #lagging(files: UserFiles, clock: Clock): UserFiles {
-    const lag = async (): Promise<void> => {
-      const lagMs = this.lagMs?.()
-      if (lagMs) await sleep(clock, lagMs)
-    }
+  /** Makes the calls that examine or sync files wait for `lag`. */
+  #lagging(files: UserFiles): UserFiles {
     const lagged = <A extends unknown[], R>(call: (...given: A) => Promise<R>) => {
       return (...given: A): Promise<R> => {
-        if (!this.lagMs) return call(...given)
-        return lag()
+        const { lag } = this
+        if (!lag) return call(...given)
+
+        const places = given.flat().filter((each) => typeof each === 'string')
+        const paths = places.map((place) => this.#relative(place))
+        return lag(paths)
           .then(() => call(...given))
-          .finally(lag)
+          .finally(() => lag(paths))
       }
     }
 
