@@ -157,7 +157,7 @@ test('a rename in batches is shared only together with all of its rows', async (
   await sync()
   const withState = writes.mock.calls.filter(({ arguments: [, options] }) => options?.commitWith)
   const rows = withState.flatMap(({ arguments: [changes] }) => changes).filter(({ entry, forget }) => entry || forget)
-  assert.deepEqual([states, rows.length, anna.tree, ben.tree], [1, 42, filesIn('new', 20), filesIn('new', 20)])
+  assert.deepEqual([states, rows.length, anna.tree, ben.tree], [1, 56, filesIn('new', 20), filesIn('new', 20)])
 })
 
 test('a file that keeps changing does not hide the deletion of a renamed directory', () => {

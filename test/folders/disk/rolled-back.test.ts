@@ -1,6 +1,7 @@
 // A disk that is older than its index is held, not shared. What users do with old files stays an ordinary edit.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sleep } from '../../../src/base/clock.ts'
 import { root, started } from './world.ts'
 
 const heldIn = (world) => (world.disk.status().held?.paths ?? []).map(({ path }) => path).sort()
@@ -100,6 +101,87 @@ test('an old file that is copied back, a deletion and a directory that is moved 
   world.files.put('/photos/file', bytes)
   world.files.setAttributes('/photos/file', { mtimeMs })
   world.files.rename('/elsewhere/d', '/photos/d')
+  await start(world)
+  assert.deepEqual([heldIn(world), world.isInStep], [[], true])
+})
+
+/** Runs `act` once, just before the first call of the next process that `isDue` accepts. */
+function interrupt(world, name, isDue, act) {
+  const process = world.files.process.bind(world.files)
+  const interruption = { isDone: false }
+  world.files.process = (gate) => {
+    const files = process(gate)
+    const call = async (...given) => {
+      if (!interruption.isDone && isDue(given.flat())) {
+        interruption.isDone = true
+        await act()
+      }
+      return await files[name](...given)
+    }
+    return { ...files, [name]: call }
+  }
+  return interruption
+}
+
+const replace = (world, path) => {
+  world.save('saving', `replaced ${path}`)
+  world.files.rename(`${root}/saving`, `${root}/${path}`)
+}
+const swapDirectories = (world) => {
+  world.files.losesEvent = () => true
+  world.files.exchange(`${root}/d`, `${root}/e`)
+}
+
+for (const [name, call, place, act] of [
+  ['an atomic save in the top directory', 'list', root, (world) => replace(world, 'file')],
+  ['a deletion before the top directory is listed', 'list', root, (world) => world.delete('file')],
+  ['a deletion before its stat', 'statAll', `${root}/file`, (world) => world.delete('file')],
+  ['an unwatched swap of two directories', 'list', `${root}/d`, swapDirectories],
+])
+  test(`an edit between the steps of the first scan is no rollback: ${name}`, async (context) => {
+    const world = await started(context)
+    for (const path of ['file', 'd/file', 'e/file']) world.save(path, `old ${path}`)
+    await world.rest()
+    for (const path of ['file', 'd/file']) world.save(path, `new ${path}`)
+    await world.rest()
+    await world.kill()
+
+    const interruption = interrupt(
+      world,
+      call,
+      (given) => given.includes(place),
+      () => act(world),
+    )
+    await start(world)
+    assert.deepEqual([interruption.isDone, heldIn(world), world.isInStep], [true, [], true])
+  })
+
+test('an edit of a received file before a busy program has indexed it is no rollback after a kill', async (context) => {
+  const world = await started(context)
+  world.save('d/other', 'other')
+  await world.rest()
+  await world.kill()
+
+  const process = world.files.process.bind(world.files)
+  world.files.process = (gate) => {
+    const files = process(gate)
+    const moveAll = async (moves) => {
+      const stats = await files.moveAll(moves)
+      await sleep(world.clock, 100)
+      world.save('d/file', 'edited')
+      await sleep(world.clock, 1_000)
+      // The process ends after it has indexed the file, and before it has scanned the edit.
+      world.state.gate = () => Promise.reject(new Error('killed'))
+      return stats
+    }
+    return { ...files, moveAll }
+  }
+  await start(world)
+  await world.saveElsewhere('d/file', 'received')
+  await world.clock.advance(3_000)
+  await world.kill()
+  assert.ok(world.index.get('d/file').receivedAtMs)
+
   await start(world)
   assert.deepEqual([heldIn(world), world.isInStep], [[], true])
 })

@@ -15,7 +15,7 @@ import { hasSameBytes, isRacy, ownersMode, stepTo, unappliedOf } from '../decide
 import { type Inspected, isInaccessible } from '../fs/inspected.ts'
 import { isDeep } from '../fs/path-checker.ts'
 import type { FileStat } from '../fs/user-files.ts'
-import { unverified } from '../holds/bit-rot.ts'
+import { maybeWritten, unverified } from '../holds/bit-rot.ts'
 import type { Aside, IndexChange, IndexEntry } from '../index/file-index.ts'
 import type { DiskParts } from '../parts.ts'
 import { noJournals, withJournal } from '../sqlite/databases.ts'
@@ -162,12 +162,12 @@ export class Steps {
     const atMs = this.#deps.clock.nowMs()
     const losses = [...unappliedOf(item, diskStat, volume), ...lost]
 
-    // A program may already have changed the file. A `changedMs` of 0 makes the next scan read it to find out.
+    // A program may already have changed the file. The mark makes the next scan read it to find out.
     const isAsWritten =
       item.type !== 'file' ||
       (diskStat.sizeBytes === item.sizeBytes && Math.abs(diskStat.mtimeMs - item.mtimeMs) < volume.timeStepMs)
     const isTrusted = isAsWritten && !isRacy(diskStat, volume, atMs)
-    const stat = isTrusted ? diskStat : { ...diskStat, changedMs: 0 }
+    const stat = isTrusted ? diskStat : maybeWritten(diskStat)
 
     const entry = {
       path,

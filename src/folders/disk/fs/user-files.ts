@@ -79,6 +79,8 @@ export interface FileStat {
   fingerprint: string
   /** The ctime, which a rename also updates and no program can set back. 0 for a directory. */
   changedMs: number
+  /** In the index: the ctime, if a mark has taken its place in `changedMs` (holds/bit-rot.ts). */
+  changedBeforeMarkMs?: number | undefined
   /** The device number of its file system. */
   device: number
   /** The inode number. It is only a hint, since not every disk keeps it stable. */

@@ -26,11 +26,17 @@ export function unverified(stat: FileStat): FileStat {
   return withMark(stat, unverifiedMs)
 }
 
+/** The stat of a file that may have been written since, which makes the next scan read it. */
+export function maybeWritten(stat: FileStat): FileStat {
+  return { ...stat, changedMs: maybeWrittenMs, changedBeforeMarkMs: stat.changedMs }
+}
+
 /** Replaces the ctime with one of the two marks. */
 function withMark(stat: FileStat, mark: number): FileStat {
   // If the birth time is unknown, keep the old ctime in its place: the file was created no later than that.
   const knownCtimeMs = stat.changedMs > 0 ? stat.changedMs : undefined
-  return { ...stat, changedMs: mark, bornMs: stat.bornMs ?? knownCtimeMs }
+  const changedBeforeMarkMs = knownCtimeMs ?? stat.changedBeforeMarkMs
+  return { ...stat, changedMs: mark, changedBeforeMarkMs, bornMs: stat.bornMs ?? knownCtimeMs }
 }
 
 /** Like `unverified`, but if `diskStat` shows a possible write, different content will count as an edit. Pure. */

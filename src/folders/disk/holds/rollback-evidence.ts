@@ -11,12 +11,17 @@ import { diskLimits } from '../limits.ts'
 import { type DirectoryTimesDeps, hasReliableTimes } from './directory-times.ts'
 
 /**
- * The time of a path's last change according to its index entry, or 0 if unknown. Falls back to the time when the file
- * was received, since after a crash a file that had just arrived has no indexed change time.
+ * The time of a path's last change according to its index entry, or 0 if unknown. After a crash, a file that had just
+ * arrived is marked to be read again. Its `receivedAtMs` would not do: a busy program may take that after a user's edit.
  */
 export function indexedAtMs(entry: IndexEntry | undefined): number {
   if (!entry) return 0
-  return entry.stat.kind === 'folder' ? entry.stat.mtimeMs : entry.stat.changedMs || (entry.receivedAtMs ?? 0)
+
+  const { stat, receivedAtMs } = entry
+  if (stat.kind === 'folder') return stat.mtimeMs
+
+  const arrivalMs = receivedAtMs === undefined ? undefined : stat.changedBeforeMarkMs
+  return stat.changedMs || (arrivalMs ?? 0)
 }
 
 /**
@@ -98,10 +103,13 @@ export class RollbackEvidence {
     this.#replacedAtMs.clear()
   }
 
-  /** Notes a directory that is not the indexed one any more, for `wasReplacedByUser`. */
+  /**
+   * Notes a directory that is not the indexed one any more, for `wasReplacedByUser`. One that was noted before may have
+   * been moved back since, while the index has the files of the other.
+   */
   noteIfReplaced({ path, entry, diskStat, parent }: Inspected): void {
-    const isReplaced = diskStat?.kind === 'folder' && entry && entry.stat.fingerprint !== diskStat.fingerprint
-    if (!isReplaced || !parent) return
+    if (diskStat?.kind !== 'folder' || !entry || !parent) return
+    if (entry.stat.fingerprint === diskStat.fingerprint && !this.#replacedAtMs.has(path)) return
 
     const originalTop = parentOf(path) === '' ? this.#originalRootFor(diskStat) : undefined
     this.#replacedAtMs.set(path, (originalTop ?? parent).mtimeMs)

@@ -150,7 +150,7 @@ export class RollbackDetector {
   }
 
   async #lookForRollback(edited: readonly Read[]): Promise<void> {
-    const { clock, held } = this.#deps
+    const { clock, held, log } = this.#deps
     const indexed = edited
       .map(({ inspected }) => inspected)
       .filter(({ path, entry }) => indexedAtMs(entry) && !held.has(path))
@@ -162,7 +162,10 @@ export class RollbackDetector {
       if (this.#evidence.wasReplacedByUser(inspected.path, changedMs)) continue
 
       const ancestorStat = this.#evidence.statAbove(inspected, directories)
-      if (isOlderThanIndex(inspected, ancestorStat, clock.nowMs())) this.#noteRollback(changedMs)
+      if (!isOlderThanIndex(inspected, ancestorStat, clock.nowMs())) continue
+
+      if (!this.#isNewRollback) log.info(describeEvidence(inspected, ancestorStat!))
+      this.#noteRollback(changedMs)
     }
   }
 
@@ -176,6 +179,12 @@ export class RollbackDetector {
     this.#isNewRollback = true
     this.#lostUntilMs = Math.max(lostUntilMs, this.#lostUntilMs ?? 0)
   }
+}
+
+/** The times in milliseconds that show a rollback, for the log. */
+function describeEvidence({ path, entry, diskStat }: Inspected, directory: FileStat): string {
+  const found = diskStat ? `last changed at ${diskStat.changedMs}` : 'is missing'
+  return `'${path}' had a change at ${indexedAtMs(entry)}, but ${found}, and its directory last changed at ${directory.mtimeMs}`
 }
 
 function rollbackHold({ inspected: { path, diskStat }, item }: Read): IndexChange {

@@ -57,6 +57,7 @@ const stat = row('look', {
   inode: maybe(fileId),
   journal: maybe(fingerprint),
   bornMs: maybe(numberAsText),
+  changedBeforeMarkMs: maybe(numberAsText),
 }) as Shape<FileStat>
 
 const losses = list('list of losses', word<Loss>('loss', [...unsentKinds, ...unappliedKinds]), unlimited)

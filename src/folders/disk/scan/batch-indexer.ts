@@ -6,7 +6,7 @@ import { limits } from '../../../core/limits.ts'
 import { unappliedKinds } from '../../types.ts'
 import { isRacy } from '../decide.ts'
 import type { FileStat } from '../fs/user-files.ts'
-import { marked, suspectHold } from '../holds/bit-rot.ts'
+import { marked, maybeWritten, suspectHold } from '../holds/bit-rot.ts'
 import { type IndexChange, type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
@@ -14,9 +14,6 @@ import { type Batch, type BatchEdits, type Classified, entriesAmong, type Rechec
 import type { Read } from './reading.ts'
 
 type IndexerDeps = Pick<DiskParts, 'index' | 'root' | 'files' | 'exclusions' | 'clock' | 'log'>
-
-/** An index entry with this ctime never matches the file, so the next scan reads the file again. */
-const readAgainCtimeMs = 0
 
 export class BatchIndexer {
   readonly #deps: IndexerDeps
@@ -64,7 +61,7 @@ export class BatchIndexer {
     if (mayChangeSilently) this.#again.set(path, 'racy')
 
     const allLosses = [...unappliedKinds.filter((kind) => losses.includes(kind)), ...unsent]
-    const stat = mayChangeSilently ? { ...diskStat!, changedMs: readAgainCtimeMs } : diskStat!
+    const stat = mayChangeSilently ? maybeWritten(diskStat!) : diskStat!
     return { path, tag, item: item!, stat, isMount, receivedAtMs, losses: allLosses.length > 0 ? allLosses : undefined }
   }
 
