@@ -26,11 +26,17 @@ export function unverified(stat: FileStat): FileStat {
   return withMark(stat, unverifiedMs)
 }
 
+/** The stat of a file that may have been written since, which makes the next scan read it. */
+export function maybeWritten(stat: FileStat): FileStat {
+  return { ...stat, changedMs: maybeWrittenMs, changedBeforeMarkMs: stat.changedMs }
+}
+
 /** Replaces the ctime with one of the two marks. */
 function withMark(stat: FileStat, mark: number): FileStat {
   // If the birth time is unknown, keep the old ctime in its place: the file was created no later than that.
   const knownCtimeMs = stat.changedMs > 0 ? stat.changedMs : undefined
-  return { ...stat, changedMs: mark, bornMs: stat.bornMs ?? knownCtimeMs }
+  const changedBeforeMarkMs = knownCtimeMs ?? stat.changedBeforeMarkMs
+  return { ...stat, changedMs: mark, changedBeforeMarkMs, bornMs: stat.bornMs ?? knownCtimeMs }
 }
 
 /** Like `unverified`, but if `diskStat` shows a possible write, different content will count as an edit. Pure. */
@@ -39,6 +45,21 @@ export function toBeRead(stat: FileStat, diskStat: FileStat | Error | undefined)
 
   const mayBeWritten = stat.changedMs === maybeWrittenMs || diskStat instanceof Error || !isSameStat(stat, diskStat)
   return mayBeWritten ? withMark(stat, maybeWrittenMs) : unverified(stat)
+}
+
+/**
+ * True if a path still had its inspected stat `after` it was read. Otherwise the content may be of another moment than
+ * the stat, and the two together would look like bit rot. Pure.
+ */
+export function wasReadAsInspected(
+  { diskStat, volume }: Pick<Inspected, 'diskStat' | 'volume'>,
+  after: FileStat | Error | undefined,
+): boolean {
+  if (!diskStat || !after || after instanceof Error || !hasSameBytes(diskStat, after)) return false
+
+  // The ctime also shows that the file has left and returned. But reading a placeholder downloads it, which changes it.
+  const comparesCtime = hasUsableCtime(volume) && !diskStat.isPlaceholder
+  return !comparesCtime || diskStat.changedMs === after.changedMs
 }
 
 /** The paths of those files that a program may go on writing to without a trace in their times. */

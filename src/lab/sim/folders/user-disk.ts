@@ -10,6 +10,7 @@ import type { Random } from '../../../base/random.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { isAsidePath } from '../../../folders/disk/apply/aside-places.ts'
 import { Disk } from '../../../folders/disk/disk.ts'
+import type { UserFiles } from '../../../folders/disk/fs/user-files.ts'
 import { parentOf } from '../../../folders/disk/index/file-index.ts'
 import type { DiskDeps } from '../../../folders/disk/parts.ts'
 import type { DiskOptions, Edit, FolderDisk, FolderState } from '../../../folders/types.ts'
@@ -66,6 +67,11 @@ export class UserDisk {
   /** How many reported changes were checked. */
   checked = 0
   onEdits: EditsListener | undefined
+  /**
+   * While set, the program's calls wait for it before they reach the disk, and again before they return. It gets their
+   * paths below `root`, and resolves when the call may go on.
+   */
+  lag: ((paths: string[]) => Promise<void>) | undefined
   readonly #files: MemoryFiles
   readonly #random: Random
   readonly #writings: Writings
@@ -215,7 +221,7 @@ export class UserDisk {
     }
 
     // Each change waits for a timer, so none completes after a crash has stopped the clock.
-    const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
+    const files = this.#lagging(this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit())))
 
     const rename: typeof files.rename = (from, to) => {
       this.#copyUserActions(from, to)
@@ -226,6 +232,33 @@ export class UserDisk {
       { ...deps, files: { ...files, rename }, home, replacedFilesPath: home, clock, random, log },
       options,
     )
+  }
+
+  /** Makes the calls that examine or sync files wait for `lag`. */
+  #lagging(files: UserFiles): UserFiles {
+    const lagged = <A extends unknown[], R>(call: (...given: A) => Promise<R>) => {
+      return (...given: A): Promise<R> => {
+        const { lag } = this
+        if (!lag) return call(...given)
+
+        const places = given.flat().filter((each) => typeof each === 'string')
+        const paths = places.map((place) => this.#relative(place))
+        return lag(paths)
+          .then(() => call(...given))
+          .finally(() => lag(paths))
+      }
+    }
+
+    return {
+      ...files,
+      stat: lagged(files.stat),
+      statAll: lagged(files.statAll),
+      list: lagged(files.list),
+      add: lagged(files.add),
+      addAll: lagged(files.addAll),
+      sync: lagged(files.sync),
+      syncAll: lagged(files.syncAll),
+    }
   }
 
   /**
