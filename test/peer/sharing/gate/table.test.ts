@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { listOperations } from '../../../../src/api/operation.ts'
 import { operations } from '../../../../src/api/operations.ts'
 import { program } from '../../../../src/cli/main.ts'
-import { neutral, others, switches, ways } from './ways.ts'
+import { neutral, others, switches, triedApart, ways } from './ways.ts'
 
 const advice = 'add it to test/peer/sharing/gate/ways.ts, and let it pass src/peer/sharing/gate if it is a way out'
 const sorted = (items) => [...new Set(items)].sort()
@@ -42,10 +42,14 @@ test('every command that takes a REF or a path is in the table', () => {
 test('every option and flag of a way out is tried, or cannot change what leaves', () => {
   const options = ways.flatMap(({ route }) => Object.keys(declared.find(({ path }) => path === route).options))
   const triedOptions = ways.flatMap((way) => Object.keys(way.options))
-  assert.deepEqual(sorted(options), sorted([...triedOptions, ...neutral.options]), advice)
+  assert.deepEqual(sorted(options), sorted([...triedOptions, ...triedApart.options, ...neutral.options]), advice)
 
   const flags = ways.flatMap(({ command }) => commands.get(command).options.map(({ long }) => long))
-  assert.deepEqual(sorted(flags), sorted([...ways.flatMap((way) => way.flags), ...neutral.flags]), advice)
+  assert.deepEqual(
+    sorted(flags),
+    sorted([...ways.flatMap((way) => way.flags), ...triedApart.flags, ...neutral.flags]),
+    advice,
+  )
 })
 
 test('every operation and command that takes an invite or a setting is among the switches', () => {

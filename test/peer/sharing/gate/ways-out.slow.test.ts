@@ -332,6 +332,14 @@ test('publish asks once for many REFs, and publishes the others if one fails', a
   assert.equal((await runToEnd('publish', cids[0], 'diary')).code, 1)
 })
 
+test('no version of a file that is ignored now can be linked', async () => {
+  const versions = await Array.fromAsync(owner.folders.versions('club'))
+  const { version } = versions.find(({ path }) => path === 'docs/deep/secret.late')
+
+  for (const ref of ['club/docs/deep/secret.late', at('top/club/docs/deep/secret.late'), 'club/docs/open.txt', 'club'])
+    await assert.rejects(owner.links.create(ref, { version }), { code: /PATH|REQUEST_INVALID|SPECIAL_FILE/ }, ref)
+})
+
 test('provide makes nothing public', async () => {
   const { cid } = await owner.add(Buffer.from('a secret pin'))
   const published = await Array.fromAsync(owner.publishList())

@@ -36,6 +36,12 @@ export const switches = [
   },
 ]
 
+/**
+ * These need an argument of their own, and so have their own tests: `version` in ways-out.slow.test.ts, and `linked` in
+ * test/peer/node/served/ways.slow.test.ts.
+ */
+export const triedApart = { options: ['version', 'linked'], flags: ['--version-id', '--linked'] }
+
 /** The options and flags of those ways that do not change which content leaves. An upload link shows nothing. */
 export const neutral = {
   options: [
@@ -55,7 +61,7 @@ export const neutral = {
     'rendezvous',
     // Those of `add`. added-path.test.ts tries `yes` and `onlyHash`.
     ...['copies', 'wait', 'offload', 'label', 'replaces', 'profile', 'ignore', 'preserveMode', 'preserveMtime'],
-    ...['yes', 'onlyHash'],
+    ...['yes', 'onlyHash', 'defaultLabel'],
   ],
   flags: [
     '--expires',
