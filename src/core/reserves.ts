@@ -60,7 +60,7 @@ export function fitsBesideReserve(space: DiskSpace, neededBytes: number): boolea
 }
 
 /** What is lacking if this much is to leave twice the reserve; zero or less if nothing. */
-export function lackingForStranger(space: DiskSpace, neededBytes: number): number {
+export function lackingBesideTwoReserves(space: DiskSpace, neededBytes: number): number {
   return neededBytes + reserveOf(space) - spareOf(space)
 }
 

@@ -10,7 +10,7 @@
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { BeforeWrite, LeftBytes } from '../../core/ports.ts'
-import { type DiskSpace, lackingForStranger, spareOf } from '../../core/reserves.ts'
+import { type DiskSpace, lackingBesideTwoReserves, spareOf } from '../../core/reserves.ts'
 import type { Counts } from './block-totals.ts'
 import type { Grace, GraceKind } from './grace.ts'
 import { storeLimits } from './limits.ts'
@@ -86,7 +86,7 @@ export class DiskRoom {
     if (!space) return true
 
     const shortfall: Shortfall = async () =>
-      lackingForStranger(await space(), neededBytes + (otherSpace ? 0 : this.pending.bytes))
+      lackingBesideTwoReserves(await space(), neededBytes + (otherSpace ? 0 : this.pending.bytes))
     if ((await shortfall()) <= 0) return true
 
     while (this.#freeing) await this.#freeing

@@ -9,7 +9,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
-import { type DiskSpace, reserveOf, spareOf } from '../../core/reserves.ts'
+import { type DiskSpace, lackingBesideTwoReserves, reserveOf, spareOf } from '../../core/reserves.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import { folderLimits } from '../limits.ts'
@@ -45,7 +45,7 @@ export function isHistoryToBlame({ currentBytes, historyBytes }: Sizes, space: D
 
 /** True if the folder fits with a margin, which keeps it from switching back and forth. Pure. */
 export function fitsAgain({ currentBytes, historyBytes }: Sizes, space: DiskSpace): boolean {
-  return spareOf(space) >= 1.25 * (currentBytes + historyBytes) + reserveOf(space)
+  return lackingBesideTwoReserves(space, 1.25 * (currentBytes + historyBytes)) <= 0
 }
 
 export class SpaceWatch implements Worker {

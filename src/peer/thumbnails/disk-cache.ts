@@ -1,5 +1,6 @@
 // An LRU cache of thumbnails in the home directory, with one file for each CID and size. Its layout may change freely:
 // any file may be missing or damaged, and a failed write only means that the thumbnail is made again.
+
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
@@ -9,6 +10,7 @@ import { silentLog } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { Turns } from '../../base/turns.ts'
 import { diskSpace } from '../../content/store/disk-space.ts'
+import { fitsBesideReserve } from '../../core/reserves.ts'
 import type { ThumbnailSize } from './sizes.ts'
 
 const diskBlockBytes = 4096
@@ -49,7 +51,8 @@ export class DiskCache {
         // Do not create parent directories, or a home directory that was removed would be created again. Ignore errors:
         // the directory usually exists, and after any other error the next step fails too.
         await mkdir(this.#directory, { mode: 0o700 }).catch(() => {})
-        if ((await diskSpace(this.#directory)).freeBytes < this.#limits.diskFreeBytesMin) return
+        const space = { ...(await diskSpace(this.#directory)), reserveBytes: this.#limits.diskFreeBytesMin }
+        if (!fitsBesideReserve(space, 0)) return
 
         this.#sizes ??= await this.#load()
         await writeFile(temporary, bytes, { mode: 0o600 })

@@ -2,7 +2,7 @@
 // cost the user any of those. The test of followed names is in test/peer/public/follow/pins.slow.test.ts.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, statfsSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
@@ -91,6 +91,54 @@ const strangersWriters = {
   "a guest's upload that fits only once": (place) => upload(place, huge.subarray(0, 50 * MiB)),
   "a guest's upload of unknown size": (place) => upload(place, Readable.from(piecesOf(huge, MiB))),
 }
+
+/** Every file of the peer that writes content: the writer above that tries it, or why there is none. */
+const sources = {
+  'add of a file': ['operations/adding.ts', 'operations/dir/edit-run.ts', 'sharing/gate/gate.ts'],
+  'import of a file through HTTP': ['operations/import-car.ts'],
+  'folder put through HTTP': ['ground/folders/files.ts'],
+  "Kubo's add": ['kubo/writes.ts'],
+  "Kubo's files/write": ['kubo/files/writes.ts'],
+  "a bucket's object": ['buckets/ingest.ts'],
+  'a followed ticket with large files': ['sharing/tickets/follow/stage.ts', 'sharing/tickets/guest/download.ts'],
+  "a guest's upload of unknown size": ['sharing/links/receiving.ts'],
+  'not tried: a followed name': ['public/follow/source.ts', 'sharing/tickets/follow/from-store.ts'],
+  "not tried: the user's own, of unknown size": [
+    'kubo/import/copy-pin.ts',
+    'operations/dag.ts',
+    'operations/offloading.ts',
+    'operations/unpinned-blocks.ts',
+    'public/deny/list-import.ts',
+  ],
+  'not tried: it has measured its room before': [
+    'buckets/uploads-join.ts',
+    'mounts/mounted-folder.ts',
+    'public/outside/outside.ts',
+  ],
+  "not tried: the user's files, for which nothing yields": [
+    'ground/reading/content.ts',
+    'operations/folders/restore.ts',
+  ],
+  'not tried: a cache, or a wrapper': ['mounts/block-source.ts', 'node/vault.ts'],
+  'not tried: a few nodes, or blocks that are here already': [
+    'ground/pins/pinned-path.ts',
+    'ground/pins/pins.ts',
+    'ground/reading/offline-content.ts',
+    'kubo/files/file-tree.ts',
+    'kubo/files/root.ts',
+    'operations/get-pinned.ts',
+    'sharing/tickets/owner/sent-files.ts',
+  ],
+}
+
+test('the table has every writer', () => {
+  const top = join(import.meta.dirname, '../../../src/peer')
+  const writes = (file) => /\.writer\(|\bwriteTo\(/.test(readFileSync(join(top, file), 'utf8'))
+  assert.deepEqual(globSync('**/*.ts', { cwd: top }).filter(writes).sort(), Object.values(sources).flat().sort())
+
+  for (const name of Object.keys(sources))
+    assert.ok(name in ownWriters || name in strangersWriters || name.startsWith('not tried: '), name)
+})
 
 for (const [name, write] of Object.entries({ ...strangersWriters, ...ownWriters }))
   test(`${name} fails, and displaces nothing`, needsRoot, (t) =>
