@@ -25,7 +25,15 @@ const localOperations = [
 /** The options of offered operations that stay local, each with a valid value. */
 const localOptions = {
   cat: { password: 'secret' },
-  add: { reference: true, hidden: true, ignore: 'a', yes: true, preserveMode: true, preserveMtime: true },
+  add: {
+    defaultLabel: 'a',
+    reference: true,
+    hidden: true,
+    ignore: 'a',
+    yes: true,
+    preserveMode: true,
+    preserveMtime: true,
+  },
   'dir/put': { hidden: true, ignore: 'a', yes: true, preserveMode: true, preserveMtime: true },
   stat: { offline: true },
   import: { more: true },

@@ -145,7 +145,8 @@ test('a member adds a directory, browses it, manages its pin and gives it a name
   await press('Move to the trash')
   await sees(/Move or remove that first/)
   await toList('names')
-  await press('Remove')
+  // The IPNS key has such a button too, and its list may be there first.
+  await page.getByRole('region', { name: 'Names' }).getByRole('button', { name: 'Remove', exact: true }).click()
   await press('Remove it')
   await sees('There are no names yet')
 })

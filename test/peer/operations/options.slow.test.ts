@@ -371,6 +371,19 @@ const rows = {
     const { ignored } = await peer.addFilesPreview(packed([{ path: 'catalog' }]).stream(), { name })
     assert.deepEqual(ignored, ['catalog'])
   },
+  async 'add defaultLabel'({ peer }) {
+    const content = Buffer.from(randomUUID())
+    const { cid } = await peer.add(chunks(content), { defaultLabel: 'first' })
+    await peer.add(chunks(content), { defaultLabel: 'second' })
+    assert.equal((await pinOf(peer, cid)).label, 'first')
+  },
+
+  async 'addFiles defaultLabel'({ peer }) {
+    const { cid } = await peer.addFiles(chunks(), { label: 'given' })
+    await peer.addFiles(chunks(), { defaultLabel: 'default' })
+    assert.equal((await pinOf(peer, cid)).label, 'given')
+  },
+
   async 'addFiles label'({ peer }) {
     const { cid } = await peer.addFiles(chunks(), { label: 'nothing' })
     assert.equal((await pinOf(peer, cid)).label, 'nothing')
