@@ -1,9 +1,10 @@
 // Remembers the blocks to which an imported CAR links, and which did not come with it. A member completes such a DAG from
 // the cluster, so its author can make it contain private blocks that they have never had. `publish` therefore asks here.
 //
-//   row `NODE/N`, record `unsent/NODE/N`    the blocks that were not sent, among the node's Nth thousand links
+//   row `NODE/N`, record `unsent/NODE/N`    the blocks that were not sent, among the node's Nth 500 links
 //   row `due/NODE/N`                        empty: the record is behind the row
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
 import type { Abortable } from '../../../base/abort.ts'
 import { sameBytes, textOf } from '../../../base/bytes.ts'
 import { chunksOf, eachOf } from '../../../base/parallel.ts'
@@ -13,20 +14,19 @@ import { linksOf } from '../../../content/files/unixfs/links.ts'
 import type { Records } from '../../../content/records/records.ts'
 import { Block, codecs, impliedBytes, inlineBytes } from '../../../core/block.ts'
 import { acceptPartial, pagesBelow } from '../../../core/inconclusive.ts'
-import { limits } from '../../../core/limits.ts'
 import type { BlockWriter, Table, TableOperation } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
-import { bytes, list, message } from '../../../core/shapes.ts'
+import { cid, list, message } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
 
 const recordPrefix = 'unsent/'
 const duePrefix = 'due/'
 const recordsAtOnce = 16
 
-/** Their hashes fit into a record. */
-const linksPerRow = 1_000
+/** Their CIDs fit into a record, also with long hashes. */
+const linksPerRow = 500
 
-const blockList = message(list('list of blocks', bytes('hash', limits.recordValueBytesMax), linksPerRow), {
+const blockList = message(list('list of blocks', cid('CID'), linksPerRow), {
   refuse: (what) => new NodeError('HOME_INVALID', `a note of an import has ${what}`),
 })
 
@@ -72,8 +72,8 @@ export class CarImports {
       if (parts.every((unsent) => unsent.length === 0)) this.#links.delete(node)
 
       for (const [at, unsent] of parts.entries()) {
-        const hashes = unsent.map(({ hash }) => Buffer.from(hash, 'latin1'))
-        yield [`${node}/${at}`, hashes.length > 0 ? blockList.encode(hashes) : undefined]
+        const cids = unsent.map(({ hash, code }) => CID.createV1(code, Digest.decode(Buffer.from(hash, 'latin1'))))
+        yield [`${node}/${at}`, cids.length > 0 ? blockList.encode(cids) : undefined]
       }
     }
   }
@@ -149,8 +149,8 @@ export class UnsentLinks {
     return this.#turns.run(() => eachOf([...this.#table.range({ from: duePrefix })], recordsAtOnce, shareOne))
   }
 
-  /** A test for the blocks that some import has only linked to. Undefined if there are none. */
-  async read(records: Pick<Records, 'list'>, options: Abortable): Promise<((cid: CID) => boolean) | undefined> {
+  /** The blocks that some import has only linked to. */
+  async read(records: Pick<Records, 'list'>, options: Abortable): Promise<CID[]> {
     const valuesByRow = new Map<string, Uint8Array[]>()
     for await (const page of pagesBelow(records, recordPrefix, options))
       for (const { key, siblings } of acceptPartial(page).entries)
@@ -161,8 +161,7 @@ export class UnsentLinks {
 
     for (const [row, value] of this.#table.range({ to: duePrefix })) valuesByRow.set(row, [value])
 
-    const hashes = new Set([...valuesByRow.values()].flat().flatMap((value) => blockList.decode(value).map(textOf)))
-    return hashes.size > 0 ? (cid) => hashes.has(hashOf(cid)) : undefined
+    return [...valuesByRow.values()].flat().flatMap((value) => blockList.decode(value))
   }
 
   async #note(imports: CarImports): Promise<void> {

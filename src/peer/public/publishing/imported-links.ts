@@ -6,7 +6,8 @@ import { option } from '../../../advice/option.ts'
 import { logged } from '../../../base/failures.ts'
 import type { Scope } from '../../../base/scope.ts'
 import { advise } from '../../../base/suggestions.ts'
-import { codecs } from '../../../core/block.ts'
+import { codecs, keyOfBlock } from '../../../core/block.ts'
+import { keyOfNode, walkBlocks } from '../../../core/walk.ts'
 import { shareUnsentLinks } from '../../ground/pins/pinning-deps.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online } from '../../node/online.ts'
@@ -43,8 +44,11 @@ export async function requireNoPrivateLinks(
 ): Promise<void> {
   if (root.code === codecs.raw && root.equals(named)) return
 
-  const isUnsent = await deps.pinning().unsentLinks.read(deps.needOnline().components.records, { signal })
-  if (!isUnsent) return
+  const targets = await deps.pinning().unsentLinks.read(deps.needOnline().components.records, { signal })
+  if (targets.length === 0) return
+
+  const suspects = await withEntries(deps, targets, named, signal)
+  const isUnsent = (cid: CID): boolean => suspects.has(keyOfBlock(cid))
 
   const unsent: CID[] = []
   await visitBlocks(deps, root, (cid) => void (isUnsent(cid) && !cid.equals(named) && unsent.push(cid)), signal)
@@ -58,4 +62,25 @@ export async function requireNoPrivateLinks(
       'REQUEST_INVALID',
       advise`'${given}' contains ${block}, which is not public, and which an imported CAR only links to; nothing was published, and ${option('linked')} publishes that too`,
     )
+}
+
+/** An edit inside a directory that was not sent replaces it, and keeps its entries. Nothing is fetched. */
+async function withEntries(
+  deps: ImportedLinksDeps,
+  targets: readonly CID[],
+  named: CID,
+  signal: AbortSignal,
+): Promise<Set<string>> {
+  const suspects = new Set(targets.map(keyOfBlock))
+  const walked = new Set<string>()
+  const walking = { ...deps, readable: deps.store }
+
+  const note = (cid: CID): undefined => {
+    suspects.add(keyOfBlock(cid))
+    walked.add(keyOfNode(cid))
+  }
+  const skips = (node: CID): boolean => walked.has(keyOfNode(node)) || keyOfNode(node) === keyOfNode(named)
+
+  for (const target of targets) await walkBlocks(walking, target, note, { skips, signal })
+  return suspects
 }

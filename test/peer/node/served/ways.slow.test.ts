@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { CID } from 'multiformats/cid'
 import { carOf } from '../../../../src/content/files/read/car.ts'
 import { Block, codecs, keyOfBlock } from '../../../../src/core/block.ts'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
@@ -193,6 +194,13 @@ test("no member publishes what a stranger's CAR only links to, unless it is publ
     await other.peer.publish(`${secret.cid}`)
     await other.peer.publish(parent)
   }
+
+  const { cid: diary } = await other.peer.addAll([{ path: 'page', content: Buffer.from('a private page') }])
+  const outer = directoryWith({ cid: CID.parse(diary), bytes: Buffer.alloc(1) })
+  await importer.peer.importCar(await carWith(outer, outer))
+  const { cid: editedInside } = await other.peer.dir.edit(`${outer.cid}`, [{ makeDirectory: 'file/own' }])
+  await assert.rejects(other.peer.publish(editedInside), /only links to/)
+  await other.peer.publish(diary)
 
   // A block that was really sent counts, in whichever CAR of the import it came.
   for (const order of ['leaf first', 'root first', 'again']) {
