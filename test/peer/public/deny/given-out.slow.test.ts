@@ -30,15 +30,26 @@ const published = async (ref, options) => {
 const linked = async (ref, options) => (await owner.links.create(ref, options)).url.replace(/\/$/, '')
 const statuses = (...urls) => Promise.all(urls.map((url) => statusAt(url)))
 
-test('a path reaches its filtered and its earlier versions, also after it is deleted', async () => {
+/** The manifests of pins are written in the background, at any time. */
+async function deniedWithoutStoring(t, ...request) {
+  const { mock } = t.mock.method(storeOf(owner), 'onWritten')
+  const result = await owner.deny.add(...request)
+  const reasons = mock.calls.map(({ arguments: [, lease] }) => lease.reason)
+
+  assert.deepEqual(
+    reasons.filter((reason) => reason !== 'manifest'),
+    [],
+  )
+  return result
+}
+
+test('a path reaches its filtered and its earlier versions, also after it is deleted', async (t) => {
   await share('docs', { 'site/film.txt': 'film', 'site/sub/x.txt': 'x', 'site/.htaccess': 'hidden', 'old.txt': 'old' })
   const [whole, site, sub] = [await published('docs'), await published('docs/site'), await published('docs/site/sub')]
   rmSync(at('docs/old.txt'))
   await share('docs', { 'site/sub/y.txt': 'y', 'readme.txt': 'stays' })
 
-  const { blocks } = storeOf(owner).usage()
-  const { stopped } = await owner.deny.add('./site', { cwd: at('docs') })
-  assert.equal(storeOf(owner).usage().blocks, blocks)
+  const { stopped } = await deniedWithoutStoring(t, './site', { cwd: at('docs') })
   assert.deepEqual(stopped.map(({ ref }) => ref).sort(), ['docs', 'docs/site', 'docs/site/sub'])
   const urls = [`${whole}/site/film.txt`, `${site}/film.txt`, `${sub}/x.txt`, `${whole}/old.txt`]
   assert.deepEqual(await statuses(...urls), [410, 410, 410, 200])
@@ -161,7 +172,7 @@ test('local files go out without a denied directory of a folder, although it has
   assert.deepEqual(await statuses(`${snapshot}/sent/good.txt`, `${snapshot}/sent/moved/a.txt`), [200, 404])
 })
 
-test('a path outside shared folders reaches its snapshots, also after it has changed', async () => {
+test('a path outside shared folders reaches its snapshots, also after it has changed', async (t) => {
   write({ 'loose/a.txt': 'loose a', 'loose/b.txt': 'loose b', 'unsent.txt': 'never given out' })
   const urls = [await linked(at('loose')), await published(at('loose'))]
   write({ 'loose/a.txt': 'changed' })
@@ -169,9 +180,7 @@ test('a path outside shared folders reaches its snapshots, also after it has cha
   await owner.deny.add(at('loose/a.txt'))
   for (const url of urls) assert.deepEqual(await statuses(`${url}/a.txt`, `${url}/b.txt`), [410, 200])
 
-  const { blocks } = storeOf(owner).usage()
-  assert.deepEqual((await owner.deny.add(at('unsent.txt'))).stopped, [])
-  assert.equal(storeOf(owner).usage().blocks, blocks)
+  assert.deepEqual((await deniedWithoutStoring(t, at('unsent.txt'))).stopped, [])
 })
 
 test('a denied directory on the disk, or of a name, stays denied when its next version is published', async () => {
