@@ -45,3 +45,7 @@ export const hidden = optional(flag('include names that begin with a dot; `.well
 export const cwd = optional(
   text('the absolute directory in which `ref` may be a path; `ref` is refused if it is also a REF of other content'),
 )
+
+export const linked = optional(
+  flag('also give out private content that an imported CAR links to without containing it'),
+)

@@ -1,6 +1,6 @@
 // Operations on links: URLs that show a file or a directory to people without potluck, or let them upload files. A link
 // allows reading or uploading, never both.
-import { byRefOrPath, contents, cwd, hidden } from './contents.ts'
+import { byRefOrPath, contents, cwd, hidden, linked } from './contents.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
@@ -57,6 +57,7 @@ export const linkOperations = {
     options: {
       cwd,
       hidden,
+      linked,
       expiresMs: optional(
         quantity('future', 'expiry time, milliseconds since 1970; default: never, or in 7 days with `upload`'),
       ),

@@ -1,7 +1,7 @@
 // Operations on public content: fixed DAGs that the cluster pins, and that members serve to the open network.
 import { unconfirmed } from './confirmation.ts'
 import { byRef } from './content.ts'
-import { byRefOrPath, contents, cwd, hidden } from './contents.ts'
+import { byRefOrPath, contents, cwd, hidden, linked } from './contents.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { type CidText, cidText, flag, list, object, optional, type TypeOf, text } from './schema.ts'
 
@@ -33,8 +33,6 @@ const provided = object({
   note: optional(text('present if the record will not be renewed')),
 })
 export type Provided = TypeOf<typeof provided>
-
-const linked = optional(flag('also publish private content that an imported CAR links to without containing it'))
 
 export const publishingOperations = {
   publish: operation({

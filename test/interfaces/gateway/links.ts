@@ -94,7 +94,7 @@ export async function openLinks() {
     store,
     servedContent: { withhold: async () => {} },
     pinning: () => ({ servedContent: { clearances: { vouchFor: async () => {}, lackingBelow: async () => [] } } }),
-    gate: new SharingGate({ reading, store } as never),
+    gate: new SharingGate({ reading, store, cluster: () => undefined } as never),
     tickets: { sends: () => new Map() },
     operations: new Operations(),
     opening,

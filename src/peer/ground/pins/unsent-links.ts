@@ -1,5 +1,5 @@
 // Remembers the blocks to which an imported CAR links, and which did not come with it. A member completes such a DAG from
-// the cluster, so its author can make it contain private blocks that they have never had. `publish` therefore asks here.
+// the cluster, so its author can make it contain private blocks that they have never had. The sharing gate asks here.
 //
 //   row `NODE/N`, record `unsent/NODE/N`    the blocks that were not sent, among the node's Nth 500 links
 //   row `due/NODE/N`                        empty: the record is behind the row

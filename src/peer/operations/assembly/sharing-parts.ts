@@ -43,13 +43,19 @@ export function assembleSharing(
 
   const opening = linkReachabilityOf({ clock, random }, lifecycle)
 
-  const gate = new SharingGate({
+  const gate: SharingGate = new SharingGate({
     home,
     store,
     environment,
     reading,
     folders: () => lifecycle.online?.folders,
     profile: () => state.config().profile,
+    unsentLinks: () => pinning().unsentLinks,
+    cluster: () => (lifecycle.online?.components.members.standing === 'member' ? needOnline().components : undefined),
+    findUnpublished: (blocks, signal) => publishing.findUnpublished(blocks, signal),
+    linksOf,
+    clock,
+    random,
   })
 
   const tickets = new Tickets({

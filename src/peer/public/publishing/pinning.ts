@@ -36,13 +36,8 @@ interface Pinned {
 }
 
 /** With `dryRun` it pins nothing. Throws REQUEST_INVALID for private content, a folder's history and hidden names. */
-export async function pinForPublishing(
-  deps: PublicPinDeps,
-  given: string,
-  options: PublishOptions,
-  checkLinks: (content: { root: CID; named: CID }) => Promise<void>,
-): Promise<Pinned> {
-  const { cwd, hidden, dryRun, ifCid, signal, onProgress } = options
+export async function pinForPublishing(deps: PublicPinDeps, given: string, options: PublishOptions): Promise<Pinned> {
+  const { cwd, hidden, linked, dryRun, ifCid, signal, onProgress } = options
   const terms = { cwd, hidden, snapshot: 'as add', signal, onProgress } as const
   using argument = await deps.gate.admit(given, terms)
   const { ref } = argument
@@ -61,7 +56,7 @@ export async function pinForPublishing(
     const reader: BlockReader = { get: async (cid, getOptions) => await content.get(requirePublic(cid), getOptions) }
     const linksOf = (block: Block): CID[] => publicLinks(block).map(requirePublic)
 
-    const { cid, type, describe } = await passage.select({ reader, dropsHidden: !hidden })
+    const { cid, type, describe } = await passage.select({ reader, dropsHidden: !hidden, linked })
     if (ifCid !== undefined && ifCid !== cid.toString())
       throw new NodeError('REQUEST_INVALID', `'${given}' has changed since it was listed, so nothing was published`)
 
@@ -72,7 +67,6 @@ export async function pinForPublishing(
     // A path has lost its hidden names by now. Other content keeps its CID, so it can only be refused.
     const isPath = passage.isInFolder || isSnapshot
     if (!hidden && !isPath && type === 'directory') requireNoHidden(given, contents)
-    if (!options.linked && !isPath) await checkLinks({ root: cid, named: resolved.root })
 
     if (!dryRun) await denyInVersion(deps, passage.given, { root: cid, path: [] }, signal)
     if (!dryRun && !isPath) await denyInNamesAt(deps, resolved.root, signal)

@@ -31,7 +31,7 @@ import { requireMember } from '../../node/membership.ts'
 import { requireNoKeyAt } from '../ipns/targets.ts'
 import { findContaining } from './containing.ts'
 import { storedContents } from './contents.ts'
-import { requireNoPrivateLinks, shareEarlierImports } from './imported-links.ts'
+import { shareEarlierImports } from './earlier-imports.ts'
 import { pinForPublishing } from './pinning.ts'
 import {
   type Publication,
@@ -128,10 +128,7 @@ export class Publishing {
 
   /** Pins the content and writes its record. The result names no servers yet. */
   async #write(givenText: string, options: PublishOptions, signal: AbortSignal): Promise<Written> {
-    const deps = { ...this.#deps, findUnpublished: this.findUnpublished.bind(this) }
-    const checkLinks = (content: { root: CID; named: CID }): Promise<void> =>
-      requireNoPrivateLinks(deps, { ...content, given: givenText }, signal)
-    const { cid, contents, ref: wholeRef } = await pinForPublishing(deps, givenText, { ...options, signal }, checkLinks)
+    const { cid, contents, ref: wholeRef } = await pinForPublishing(this.#deps, givenText, { ...options, signal })
     const ref = wholeRef.slice(0, limits.refCharactersMax).toWellFormed()
     const sinceMs = options.dryRun ? this.#deps.clock.nowMs() : await this.#writeRecord(cid, ref, signal)
 

@@ -1,10 +1,10 @@
 // Finds out whether blocks are public already, for content that may link only to those. Each block is judged by itself,
 // also below one that passes: bytes that were published as a file can link to anything under another codec.
 import type { CID } from 'multiformats/cid'
-import { PinsError } from '../../../content/pins/errors.ts'
-import { inlineBytes, keyOfBlock } from '../../../core/block.ts'
-import { type Visit, type WalkOptions, walkBlocks } from '../../../core/walk.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import type { Visit, WalkOptions } from '../../../core/walk.ts'
 import type { Reading } from '../../ground/reading/reading.ts'
+import { visitAll } from '../../ground/reading/visit-blocks.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 
 export interface VisitingDeps extends Pick<OnlineDeps, 'linksOf' | 'clock' | 'random'> {
@@ -40,10 +40,6 @@ export async function findUnpublished(
   return undefined
 }
 
-/**
- * Visits a DAG's blocks, parents first, without reading file data. A block that is inside a link to it is part of its
- * parent, and is left out.
- */
 export function visitBlocks(
   { reading, linksOf, clock, random }: VisitingDeps,
   root: CID,
@@ -51,18 +47,7 @@ export function visitBlocks(
   signal: AbortSignal,
   options: Pick<WalkOptions, 'skips'> = {},
 ): Promise<void> {
-  return reading.run(`/ipfs/${root}`, 'ls', { isByKey: true, signal }, async (content, _resolved, signal) => {
-    const readable = {
-      has: () => true,
-      get: content.get.bind(content),
-      isKnownLeaf: (cid: CID) => content.isKnownLeaf?.(cid) === true,
-    }
-    const visitReadable: Visit = (cid, kind) => {
-      if (kind === 'unreadable') throw new PinsError('COPIES_UNAVAILABLE', `the block ${cid} cannot be read`)
-      return visit(cid)
-    }
-
-    if (inlineBytes(root)) await visit(root)
-    await walkBlocks({ readable, linksOf, clock, random }, root, visitReadable, { ...options, signal })
-  })
+  return reading.run(`/ipfs/${root}`, 'ls', { isByKey: true, signal }, (reader, _resolved, signal) =>
+    visitAll({ reader, linksOf, clock, random }, root, visit, { ...options, signal }),
+  )
 }

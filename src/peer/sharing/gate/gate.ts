@@ -1,6 +1,7 @@
 // The gate through which content passes to other people, by a link of any kind or by `publish`. It decides what an
 // argument means, and keeps in what shared folders ignore and potluck's own data. `send` serves local files only, and
 // applies the same rules from outgoing.ts, also without a running peer. `add` does so through added-path.ts.
+
 import { basename, join, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
@@ -34,6 +35,7 @@ import type { OnlineDeps } from '../../node/online.ts'
 import { type ArgumentDeps, type ArgumentOptions, meaningOf, notingFolder, onlyFolder } from './argument.ts'
 import { withoutDenied } from './denied-paths.ts'
 import { FolderFilter, type FolderView, folderViewOf } from './folder-filter.ts'
+import { type ImportedLinksDeps, requireNoPrivateLinks } from './imported-links.ts'
 import { notingSource } from './noting-source.ts'
 import { addOutgoing, type Outgoing, outgoingAt } from './outgoing.ts'
 import { noteSnapshotPath } from './snapshot-paths.ts'
@@ -41,7 +43,7 @@ import { noteSnapshotPath } from './snapshot-paths.ts'
 /** Beyond this many linked or published folders, some are searched for their ignore files again. */
 const cachedFoldersMax = 256
 
-interface GateDeps extends ArgumentDeps, Pick<OnlineDeps, 'environment'> {
+interface GateDeps extends ArgumentDeps, Omit<ImportedLinksDeps, 'store'>, Pick<OnlineDeps, 'environment'> {
   reading: Pick<Reading, 'run' | 'takedowns'>
   /** The `profile` setting. */
   profile: () => string
@@ -77,9 +79,13 @@ export interface Selected extends Pick<Found, 'cid' | 'type'> {
   describe(options?: DescribeOptions): Promise<Contents | undefined>
 }
 
-interface SelectOptions {
+export interface SelectOptions {
   /** Reads the path of the REF. Default: `content`. */
   reader?: BlockReader
+  /** Lets out the private blocks that an imported CAR only links to. */
+  linked?: boolean | undefined
+  /** What the same people have got already. */
+  earlier?: CID | undefined
   /** For a REF into a folder: selects a directory without its hidden names. */
   dropsHidden?: boolean
   /** For a REF into a folder: returns the path to select instead of the REF's. */
@@ -197,8 +203,12 @@ export class SharingGate {
       if (foundFolder === undefined) {
         if (version !== undefined) throw hasNoVersions(ref)
 
-        const select: Passage['select'] = async ({ reader = content } = {}) => {
+        const select: Passage['select'] = async ({ reader = content, linked, earlier } = {}) => {
           const { cid, type } = await resolvePath(reader, resolved, { signal })
+          const mayBeImported = !omissions && !resolved.space
+          const outgoing = { ref, root: cid, named: resolved.root, earlier, reader, content, signal }
+          if (mayBeImported && !linked && !isForTakedown) await requireNoPrivateLinks(this.#deps, outgoing)
+
           const describe: Selected['describe'] = (how) =>
             contentsOf(content, cid, omissions ?? noOmissions(), { ...how, signal })
           return { cid, type, describe }

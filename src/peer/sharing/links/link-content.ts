@@ -9,7 +9,7 @@ import { isLocalFailure, loggedUnlessAborted } from '../../../base/failures.ts'
 import type { Setback } from '../../../base/setbacks.ts'
 import { completeRef } from '../../ground/pins/withheld-blocks.ts'
 import { NodeError } from '../../home/errors.ts'
-import type { Admitted, Selected } from '../gate/gate.ts'
+import type { Admitted, Selected, SelectOptions } from '../gate/gate.ts'
 import type { Link } from './link-table.ts'
 import { isGone, type LinkTargets, rootNameOf, type StoredLinks } from './link-targets.ts'
 import type { LinksDeps } from './links-deps.ts'
@@ -82,7 +82,7 @@ export class LinkContent {
   fetch(
     before: Link,
     argument: Omit<Admitted, typeof Symbol.dispose>,
-    options: LongOptions,
+    { linked, ...options }: LongOptions & Pick<SelectOptions, 'linked'>,
     linkFor: (found: FetchedContent) => Promise<Link>,
   ): Promise<Link> {
     const { gate, store } = this.#deps
@@ -101,7 +101,7 @@ export class LinkContent {
       if (!isNew && resolved.doubt) throw resolved.doubt
       await this.#targets.storeFindings(before, { source: lookup.found })
 
-      const { cid, type, describe, findings } = await this.#targets.select(before, lookup, passage)
+      const { cid, type, describe, findings } = await this.#targets.select(before, lookup, passage, { linked })
       if (type !== 'file' && type !== 'directory')
         throw new NodeError(
           'REQUEST_INVALID',

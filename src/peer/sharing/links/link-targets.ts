@@ -14,7 +14,7 @@ import type { Resolved } from '../../ground/reading/reading.ts'
 import { linkRootPrefix } from '../../home/tables.ts'
 import { requireRecords } from '../../node/membership.ts'
 import type { FolderView } from '../gate/folder-filter.ts'
-import type { Passage, Selected } from '../gate/gate.ts'
+import type { Passage, Selected, SelectOptions } from '../gate/gate.ts'
 import { linkTimes } from './limits.ts'
 import { followItem } from './link-item.ts'
 import { isSameLink, keyOf, type Link, type LinkTable } from './link-table.ts'
@@ -104,7 +104,12 @@ export class LinkTargets {
    * Selects what a link shows. In a folder, that is the item that the link was made for, wherever it is now. `findings`
    * have been stored, unless the link is new.
    */
-  async select(link: Link, lookup: SourceLookup, passage: Passage): Promise<Selected & { findings: Findings }> {
+  async select(
+    link: Link,
+    lookup: SourceLookup,
+    passage: Passage,
+    { linked }: Pick<SelectOptions, 'linked'> = {},
+  ): Promise<Selected & { findings: Findings }> {
     const isNew = !link.shown
     let findings: Findings = { source: lookup.found }
 
@@ -129,7 +134,7 @@ export class LinkTargets {
       throw new FilesError('PATH_NOT_FOUND', `the '${link.ref}' that this link was made for is no longer there`)
     }
 
-    const selected = await passage.select({ locate })
+    const selected = await passage.select({ locate, linked, earlier: link.shown })
 
     // `doubt` is set if members that did not answer may have that folder or name. A known source stays the same then.
     if (!isNew && !passage.resolved.doubt) await this.storeFindings(link, findings)

@@ -98,7 +98,8 @@ export class Links extends WakeableWorker implements PeerLinks {
         const web = hubBase && { url: hubBase.url, opens: hubBase.opens }
         const { link, contents } = await this.#store({ ...draft, web }, argument, { ...options, signal })
         const info = options.ticket ? await this.#addTicket(link, base, { signal }) : infoOf(link, base)
-        this.wake()
+        // A step updates every link, so it comes early only for an expiry.
+        if ((link.expiresMs ?? Infinity) - link.madeMs <= linkTimes.followEveryMs) this.wake()
         return { ...info, ...(contents && { contents }) }
       } catch (error) {
         await this.#end(draft)
@@ -110,7 +111,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   async #store(
     draft: Link,
     argument: Admitted,
-    { upload, ticket, maxSize, signal, onProgress }: LinkOptions & { signal: AbortSignal },
+    { upload, ticket, maxSize, linked, signal, onProgress }: LinkOptions & { signal: AbortSignal },
   ): Promise<{ link: Link; contents?: Contents | undefined }> {
     if (upload) {
       const maxBytes = maxSize ?? inboxLimits.defaultBytes
@@ -120,7 +121,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     }
 
     let contents: Contents | undefined
-    const link = await this.#content.fetch(draft, argument, { signal, onProgress }, async (found) => {
+    const link = await this.#content.fetch(draft, argument, { linked, signal, onProgress }, async (found) => {
       const { shown, isFolder, isPinned, isPrivate } = found
       contents = await found.describe({ withholdsHidden: !draft.hidden && !ticket })
 
@@ -288,11 +289,11 @@ export class Links extends WakeableWorker implements PeerLinks {
     return `${this.#table.all().length} links`
   }
 
-  /** Deletes expired links, and fetches the current content of links that follow a name or folder. */
   setbacks(): Setback[] {
     return this.#content.setbacks()
   }
 
+  /** Deletes expired links, and fetches the current content of links that follow a name or folder. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
 

@@ -12,7 +12,7 @@ import { carOf } from '../../../../src/content/files/read/car.ts'
 import { Block, codecs, keyOfBlock } from '../../../../src/core/block.ts'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { serve } from '../../../interfaces/kubo/client.ts'
-import { rawBlock } from '../../../interfaces/library/peers.ts'
+import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
 import { homesFor, open } from '../../../network/open/homes.ts'
 import { clusterOf, offline } from '../../../twins/cluster.ts'
 import { until } from '../../../twins/until.ts'
@@ -149,8 +149,8 @@ for (const [kind, withhold] of Object.entries(table.kindsOnMember))
     assert.deepEqual(await exitsByWay(), { [name]: exits })
   })
 
-test("no member publishes what a stranger's CAR only links to, unless it is public or the admin asks for that", async () => {
-  await using cluster = await clusterOf([{}, {}])
+test("no member gives out what a stranger's CAR only links to, unless it is public or the admin asks for that", async () => {
+  await using cluster = await clusterOf([{}, { gateway: '127.0.0.1:0' }])
   const [importer, other] = cluster
   await using client = await serve({ peer: importer.peer })
   const carWith = (root, ...blocks) => buffer(carOf([root.cid], blocks))
@@ -187,19 +187,35 @@ test("no member publishes what a stranger's CAR only links to, unless it is publ
     const { cid: edited } = await other.peer.dir.edit(`${bait.cid}`, [{ makeDirectory: 'own' }])
     const refusal = { code: 'REQUEST_INVALID', message: new RegExp(`contains ${secret.cid}, which is not public`) }
     for (const { peer } of cluster)
-      for (const ref of [`${bait.cid}`, `${bait.cid}/file`, parent, edited])
+      for (const ref of [`${bait.cid}`, `${bait.cid}/file`, parent, edited]) {
         await assert.rejects(peer.publish(ref), refusal, way)
+        await assert.rejects(peer.links.create(ref, { ticket: true }), refusal, way)
+      }
 
     await other.peer.publish(parent, { linked: true, dryRun: true })
     await other.peer.publish(`${secret.cid}`)
     await other.peer.publish(parent)
   }
 
-  const { cid: diary } = await other.peer.addAll([{ path: 'page', content: Buffer.from('a private page') }])
+  const page = { path: 'page', content: Buffer.from('a private page') }
+  const { cid: diary } = await other.peer.addAll([page], { pin: false })
   const outer = directoryWith({ cid: CID.parse(diary), bytes: Buffer.alloc(1) })
-  await importer.peer.importCar(await carWith(outer, outer))
+  await importer.peer.importCar(await carWith(outer, outer), { pin: false })
   const { cid: editedInside } = await other.peer.dir.edit(`${outer.cid}`, [{ makeDirectory: 'file/own' }])
-  await assert.rejects(other.peer.publish(editedInside), /only links to/)
+  assert.ok(!storeOf(importer.peer).has(CID.parse(diary)))
+  for (const { peer } of cluster) await assert.rejects(peer.publish(editedInside), /only links to/)
+
+  // A link that follows a name keeps what it has shown, and gains nothing that is only linked to.
+  const { links, names, dir } = other.peer
+  const shown = async ({ url }, path) => (await fetch(`${url.replace(/\/$/, '')}/${path}`)).status
+  await names.set('site', (await other.peer.addAll([])).cid)
+  const following = await links.create('site')
+  await names.set('site', editedInside)
+  const chosen = await links.create('site', { linked: true })
+  await names.set('site', (await dir.edit(editedInside, [{ makeDirectory: 'later' }])).cid)
+  await partsOf(other.peer).local.links.step(AbortSignal.timeout(60_000))
+  assert.deepEqual([await shown(following, 'file/page'), await shown(chosen, 'file/page')], [404, 200])
+  assert.equal(await shown(chosen, 'later/'), 200)
   await other.peer.publish(diary)
 
   // A block that was really sent counts, in whichever CAR of the import it came.
