@@ -29,6 +29,16 @@ test('deleted files, earlier versions, failed actions and new directories', { sk
       page.getByRole('dialog').getByRole('link', { name: 'Download' }).click(),
     ])
     assert.equal(await text(await download.createReadStream()), 'first draft')
+
+    // The path may belong to another file by now.
+    assert.equal(
+      await page
+        .getByRole('dialog')
+        .getByRole('button', { name: /Delete|Rename/ })
+        .count(),
+      0,
+    )
+    await page.locator('.versions li', { hasText: /^Now/ }).click()
   })
 
   await t.test('an Undo that fails after the user has left is reported, and can be repeated', async () => {

@@ -57,7 +57,7 @@ export function Viewer({ name: folderName, path: directory, entries, entry, isRe
           <div class="buttons">
             <a class="button main" href=${addressOf(shownFile, { download: true })} download><${Icon} name="download" />Download</a>
             ${!device && html`<${LinkButton} linkTo=${`${folderName}/${filePath}`} name=${entry.name} version=${oldVersion} />`}
-            ${mayChange && !oldVersion?.otherFile && children}
+            ${mayChange && !oldVersion && children}
           </div>
           <${Versions} folderName=${folderName} filePath=${filePath} entry=${entry} oldVersion=${oldVersion} selectVersion=${selectVersion} mayRestore=${mayChange} />
         </aside>
