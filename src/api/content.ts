@@ -142,10 +142,11 @@ export type Stat = TypeOf<typeof stat>
 
 export const addresses = (description?: string) => list(text(), description)
 
+const sources: FoundVia[] = ['own', 'ring', 'peers', 'dht', 'hub']
 const provider = object({
   peerId: text<PeerId>(),
   addresses: addresses(),
-  via: word<FoundVia>(['own', 'ring', 'peers', 'dht', 'hub'], 'how the provider was found'),
+  via: word<FoundVia>(sources, 'how the provider was found'),
 })
 export type Found = TypeOf<typeof provider>
 
@@ -291,6 +292,7 @@ export const contentOperations = {
     summary: 'Find providers of content',
     allows: 'read',
     positional: byRef,
+    options: { via: optional(word<FoundVia>(sources, 'list only the providers that this source knows')) },
     gives: 'many',
     result: provider,
   }),

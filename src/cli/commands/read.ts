@@ -4,6 +4,7 @@
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import { sinceWithTicket } from '../../advice/tickets.ts'
+import type { Found } from '../../api/content.ts'
 import { optionConflictOf } from '../../core/input/get-options.ts'
 import { hasTicket, isForGuest } from '../../core/input/pasted-message.ts'
 import { lastName } from '../../core/ref.ts'
@@ -208,10 +209,12 @@ const registerFind: Register = (parent) =>
     name: 'find',
     args: '<ref>',
     summary: 'list providers and how each was first found: own (this peer), ring (replica holders), peers, dht or hub',
-    examples: ['potluck find bafy…', 'potluck --json find bafy…'],
-    action: onPeer(async ({ peer, output, signal }, [ref = ''], _flags) => {
+    flags: [['--via <source>', 'list only those that this source knows']],
+    examples: ['potluck find bafy…', 'potluck --json find bafy… --via dht'],
+    action: onPeer(async ({ peer, output, signal }, [ref = ''], flags) => {
+      const via = flags.via as Found['via'] | undefined
       let count = 0
-      for await (const found of peer.find(ref, { signal, onProgress: output.progress })) {
+      for await (const found of peer.find(ref, { via, signal, onProgress: output.progress })) {
         count++
         await output.result(found, `${found.peerId}  ${found.via}  ${found.addresses.join(' ')}`)
       }

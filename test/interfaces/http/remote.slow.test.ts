@@ -36,6 +36,7 @@ const localOptions = {
   },
   'dir/put': { hidden: true, ignore: 'a', yes: true, preserveMode: true, preserveMtime: true },
   stat: { offline: true },
+  find: { via: 'dht' },
   import: { more: true },
   'pin/add': { public: true, background: true, follow: true },
   'pin/set': { lower: true, label: 'a' },

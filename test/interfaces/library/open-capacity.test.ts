@@ -143,4 +143,6 @@ test('ls and stat tell how large a directory is before it is fetched, and find l
   await author.provide(cid)
   const found = (await Array.fromAsync(peer.find(cid))).filter(({ peerId }) => peerId === author.identity().peerId)
   assert.equal(found.length, 1)
+  assert.partialDeepStrictEqual(await Array.fromAsync(peer.find(cid, { via: 'dht' })), [{ via: 'dht' }])
+  assert.deepEqual(await Array.fromAsync(peer.find(cid, { via: 'hub' })), [])
 })

@@ -276,7 +276,7 @@ async function* exportRef(reading: Reading, ref: string, options: LongOptions): 
 async function* find(
   { state, operations, reading }: Deps,
   ref: string,
-  options: LongOptions & KeyOptions,
+  options: LongOptions & KeyOptions & { via?: Found['via'] | undefined },
 ): AsyncGenerator<Found> {
   const { findProviders } = state.needOnline().components
 
@@ -287,7 +287,7 @@ async function* find(
     if (space) return
 
     let isFound = false
-    for await (const { peer, addresses, via } of eachPeerOnce(findProviders(root, { signal }))) {
+    for await (const { peer, addresses, via } of eachPeerOnce(findProviders(root, { signal }), options.via)) {
       isFound = true
       yield { peerId: peer, addresses, via }
     }
