@@ -2,6 +2,7 @@
 // the cluster, so its author can make it contain private blocks that they have never had. The sharing gate asks here.
 //
 //   row `NODE/N`, record `unsent/NODE/N`    the blocks that were not sent, among the node's Nth 500 links
+//   the same with `root` for N              the node itself, which a header names as a root
 //   row `due/NODE/N`                        empty: the record is behind the row
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -20,6 +21,7 @@ import { cid, list, message } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
 
 const recordPrefix = 'unsent/'
+const rootSuffix = '/root'
 const duePrefix = 'due/'
 const recordsAtOnce = 16
 
@@ -42,6 +44,7 @@ export class CarImports {
   readonly #sent = new Map<string, number>()
   /** By the CID of each node. */
   readonly #links = new Map<string, { hash: string; code: number }[]>()
+  readonly #roots = new Map<string, CID>()
 
   async importCar(
     { writer, onBlock, readBack }: ImportDeps,
@@ -61,6 +64,7 @@ export class CarImports {
     for (const root of imported.roots) {
       const sentCode = this.#sent.get(hashOf(root))
       if (inlineBytes(root) || (sentCode !== undefined && sentCode !== root.code)) this.#noteSent(await readBack(root))
+      if (!impliedBytes(root)) this.#roots.set(root.toV1().toString(), root)
     }
     return imported
   }
@@ -76,6 +80,9 @@ export class CarImports {
         yield [`${node}/${at}`, cids.length > 0 ? blockList.encode(cids) : undefined]
       }
     }
+
+    for (const [node, root] of this.#roots)
+      yield [node + rootSuffix, this.#sent.has(hashOf(root)) ? undefined : blockList.encode([root])]
   }
 
   #wasSent({ hash, code }: { hash: string; code: number }): boolean {
@@ -149,8 +156,8 @@ export class UnsentLinks {
     return this.#turns.run(() => eachOf([...this.#table.range({ from: duePrefix })], recordsAtOnce, shareOne))
   }
 
-  /** The blocks that some import has only linked to. */
-  async read(records: Pick<Records, 'list'>, options: Abortable): Promise<CID[]> {
+  /** The blocks that some import has only linked to, and those among them that it has named as its `roots`. */
+  async read(records: Pick<Records, 'list'>, options: Abortable): Promise<{ targets: CID[]; roots: CID[] }> {
     const valuesByRow = new Map<string, Uint8Array[]>()
     for await (const page of pagesBelow(records, recordPrefix, options))
       for (const { key, siblings } of acceptPartial(page).entries)
@@ -161,7 +168,12 @@ export class UnsentLinks {
 
     for (const [row, value] of this.#table.range({ to: duePrefix })) valuesByRow.set(row, [value])
 
-    return [...valuesByRow.values()].flat().flatMap((value) => blockList.decode(value))
+    const rows = [...valuesByRow]
+    const blocksIn = ([, values]: [string, Uint8Array[]]): CID[] => values.flatMap((value) => blockList.decode(value))
+    return {
+      targets: rows.flatMap(blocksIn),
+      roots: rows.filter(([row]) => row.endsWith(rootSuffix)).flatMap(blocksIn),
+    }
   }
 
   async #note(imports: CarImports): Promise<void> {

@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { option } from '../../../advice/option.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { advise } from '../../../base/suggestions.ts'
-import { codecs, keyOfBlock } from '../../../core/block.ts'
+import { keyOfBlock } from '../../../core/block.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
 import { isLeaf, keyOfNode, walkBlocks } from '../../../core/walk.ts'
 import type { UnsentLinks } from '../../ground/pins/unsent-links.ts'
@@ -27,7 +27,7 @@ export interface ImportedLinksDeps extends Pick<OnlineDeps, 'linksOf' | 'clock' 
 interface Outgoing {
   ref: string
   root: CID
-  /** The root of the REF, which the request has chosen itself. */
+  /** The root of the REF. */
   named: CID
   /** What the same people have got already. */
   earlier: CID | undefined
@@ -41,26 +41,36 @@ interface Outgoing {
 export async function requireNoPrivateLinks(deps: ImportedLinksDeps, outgoing: Outgoing): Promise<void> {
   const { ref, root, named, earlier, signal } = outgoing
   const cluster = deps.cluster()
-  if (!cluster || root.equals(earlier) || (root.code === codecs.raw && root.equals(named))) return
+  if (!cluster || root.equals(earlier)) return
 
-  const targets = await deps.unsentLinks().read(cluster.records, { signal })
+  const { targets, roots } = await deps.unsentLinks().read(cluster.records, { signal })
   if (targets.length === 0) return
 
-  const suspects = await withEntries({ ...deps, exchange: cluster.exchange }, targets, outgoing)
+  // A request has chosen its root itself, unless it may have it from the header of a CAR.
+  const isFromHeader = roots.some((cid) => keyOfBlock(cid) === keyOfBlock(named))
+  const isChosen = (cid: CID): boolean => !isFromHeader && keyOfNode(cid) === keyOfNode(named)
+
+  const suspects = await withEntries({ ...deps, exchange: cluster.exchange }, targets, { ...outgoing, isChosen })
   const unsent = (await blocksOf(deps, [root], outgoing))
     .values()
-    .filter((cid) => suspects.has(keyOfBlock(cid)) && !cid.equals(named))
+    .filter((cid) => suspects.has(keyOfBlock(cid)) && !isChosen(cid))
 
   const linked = await blocksOf(deps, unsent, outgoing)
   if (earlier && linked.size > 0)
     for (const key of (await blocksOf(deps, [earlier], outgoing)).keys()) linked.delete(key)
 
   const block = await deps.findUnpublished([...linked.values()], signal)
-  if (block)
-    throw new NodeError(
+  if (block) throw new OnlyLinkedError(ref, block)
+}
+
+/** Its message names a private block, and so is not for a link's visitors. */
+export class OnlyLinkedError extends NodeError {
+  constructor(ref: string, block: CID) {
+    super(
       'REQUEST_INVALID',
       advise`'${ref}' contains ${block}, which is not public, and which an imported CAR only links to, so it was not given out; ${option('linked')} gives that out too`,
     )
+  }
 }
 
 /** By `keyOfBlock`, parents first. */
@@ -83,7 +93,7 @@ async function blocksOf(
 async function withEntries(
   deps: ImportedLinksDeps & Pick<Online['components'], 'exchange'>,
   targets: readonly CID[],
-  { named, content, signal }: Outgoing,
+  { isChosen, content, signal }: Outgoing & { isChosen(node: CID): boolean },
 ): Promise<Set<string>> {
   const { store, exchange } = deps
   const suspects = new Set(targets.map(keyOfBlock))
@@ -93,7 +103,7 @@ async function withEntries(
     suspects.add(keyOfBlock(cid))
     walked.add(keyOfNode(cid))
   }
-  const skips = (node: CID): boolean => walked.has(keyOfNode(node)) || keyOfNode(node) === keyOfNode(named)
+  const skips = (node: CID): boolean => walked.has(keyOfNode(node)) || isChosen(node)
   const get: BlockReader['get'] = async (node, options) => {
     const isElsewhere = !store.has(node) && !(await exchange.askConnected(node, options).next()).done
     return await (isElsewhere ? content : store).get(node, options)

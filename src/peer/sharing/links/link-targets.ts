@@ -1,5 +1,6 @@
 // Looks up the *target* of a link: the file or directory that its REF names now. A link remembers the folder or name
 // that it was made for (`source`), its item in that folder (`item`), and whether the last lookup found that the target no longer exists (`wasGone`).
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -15,6 +16,7 @@ import { linkRootPrefix } from '../../home/tables.ts'
 import { requireRecords } from '../../node/membership.ts'
 import type { FolderView } from '../gate/folder-filter.ts'
 import type { Passage, Selected, SelectOptions } from '../gate/gate.ts'
+import { OnlyLinkedError } from '../gate/imported-links.ts'
 import { linkTimes } from './limits.ts'
 import { followItem } from './link-item.ts'
 import { isSameLink, keyOf, type Link, type LinkTable } from './link-table.ts'
@@ -190,9 +192,11 @@ export class LinkTargets {
   async #lastShownOrThrow(link: Link, error: unknown, { signal }: Abortable): Promise<CID> {
     signal?.throwIfAborted()
 
-    if (isGone(error)) {
+    // What the link last stored has been replaced, also if the new content is refused.
+    const isRefused = error instanceof OnlyLinkedError
+    if (isRefused || isGone(error)) {
       await this.storeFindings(link, { wasGone: true })
-      throw error
+      throw isRefused ? new FilesError('PATH_NOT_FOUND', 'the present content of this link is not given out') : error
     }
     if (link.wasGone || codeOf(error) === 'CONTENT_DENIED') throw error
 

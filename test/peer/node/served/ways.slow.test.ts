@@ -205,18 +205,25 @@ test("no member gives out what a stranger's CAR only links to, unless it is publ
   assert.ok(!storeOf(importer.peer).has(CID.parse(diary)))
   for (const { peer } of cluster) await assert.rejects(peer.publish(editedInside), /only links to/)
 
-  // A link that follows a name keeps what it has shown, and gains nothing that is only linked to.
+  // A link that follows a name gains nothing that is only linked to, and keeps what its maker has chosen.
   const { links, names, dir } = other.peer
   const shown = async ({ url }, path) => (await fetch(`${url.replace(/\/$/, '')}/${path}`)).status
-  await names.set('site', (await other.peer.addAll([])).cid)
+  await names.set('site', (await other.peer.addAll([{ path: 'old', content: Buffer.from('replaced') }])).cid)
   const following = await links.create('site')
   await names.set('site', editedInside)
   const chosen = await links.create('site', { linked: true })
   await names.set('site', (await dir.edit(editedInside, [{ makeDirectory: 'later' }])).cid)
   await partsOf(other.peer).local.links.step(AbortSignal.timeout(60_000))
-  assert.deepEqual([await shown(following, 'file/page'), await shown(chosen, 'file/page')], [404, 200])
-  assert.equal(await shown(chosen, 'later/'), 200)
+  assert.deepEqual([await shown(following, 'file/page'), await shown(following, 'old')], [404, 404])
+  assert.deepEqual([await shown(chosen, 'file/page'), await shown(chosen, 'later/')], [200, 200])
   await other.peer.publish(diary)
+
+  // A header can name private content as a root, which then looks like the stranger's.
+  const named = rawBlock('named in a header')
+  await other.peer.add(named.bytes)
+  await importer.peer.importCar(await carWith(named, rawBlock('something else')))
+  await assert.rejects(other.peer.publish(`${named.cid}`), /only links to/)
+  await assert.rejects(links.create(`${named.cid}`), /only links to/)
 
   // A block that was really sent counts, in whichever CAR of the import it came.
   for (const order of ['leaf first', 'root first', 'again']) {
