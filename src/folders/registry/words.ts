@@ -1,5 +1,6 @@
-// Keeps a *word* from meaning both a folder and a name. The two have separate records, and both can be written offline,
-// so a *clash* can still arise, or come from an earlier release. It is then reported, and the word is refused in a REF.
+// Keeps a *word* from meaning both a folder and a name, or one of them and a path below the other, as `site/docs` can.
+// The two have separate records, and both can be written offline, so a *clash* can still arise, or come from an earlier
+// release. It is then reported, and the word is refused in a REF.
 import * as commands from '../../advice/commands.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -26,7 +27,7 @@ import { isDefined } from './router.ts'
 const askMs = 2_000
 
 export interface WordsDeps {
-  records: Pick<Records, 'get' | 'peek' | 'list' | 'isOwner' | 'follow'>
+  records: Pick<Records, 'get' | 'peek' | 'list' | 'isOwner' | 'ownsAll' | 'follow'>
   clock: Clock
 }
 
@@ -53,45 +54,124 @@ function folderIdIn(record: Stored): string | undefined {
   return definition?.isEnded ? undefined : definition?.ids[0]
 }
 
-function spellingsOf(word: string, folderId: string): string {
-  return `write ${typedIdOf(folderId)} for the folder, or ${shellWord(onlyNamePrefix + word)} for the name`
+interface NamedFolder {
+  name: string
+  id: string
 }
 
-/** Whether a name has a value, as far as can be told quickly. A word that `isSecret` is not sent to other members. */
-export async function nameExists(
-  deps: WordsDeps,
-  word: string,
-  { isSecret = false, ...options }: WordOptions & { isSecret?: boolean },
-): Promise<boolean> {
+/** One of the two is equal to the other, or a path below it. */
+interface Clash {
+  folder: NamedFolder
+  name: string
+}
+
+/** The word and all words above it, the longest first: `a/b`, `a`. */
+function prefixesOf(word: string): string[] {
+  const parts = word.normalize('NFC').split('/')
+  return parts.map((_part, index) => parts.slice(0, parts.length - index).join('/'))
+}
+
+function describeClash({ folder, name }: Clash): { both: string; spellings: string } {
+  const word = name.length > folder.name.length ? name : folder.name
+  const asFolder = word === folder.name ? 'a folder' : `a path in the folder '${folder.name}'`
+  const asName = word === name ? 'a name' : `a path below the name '${name}'`
+  const folderRef = shellWord(typedIdOf(folder.id) + word.slice(folder.name.length))
+
+  return {
+    both: `'${word}' is both ${asFolder} and ${asName}`,
+    spellings: `write ${folderRef} for the folder, or ${shellWord(onlyNamePrefix + word)} for the name`,
+  }
+}
+
+interface NameOptions extends WordOptions {
+  /** The word is not sent to other members. */
+  isSecret?: boolean
+}
+
+/** Whether a name has a value, as far as can be told quickly. */
+async function nameExists(deps: WordsDeps, word: string, options: NameOptions): Promise<boolean> {
   if (!isName(word)) return false
 
   const key = keyOf(word)
-  const findInListing = async (signal: AbortSignal): Promise<Stored | undefined> => {
-    const [initial] = word.normalize('NFC')
-    for await (const page of pagesBelow(deps.records, namePrefix + initial, { r: 'one', signal })) {
-      const found = acceptPartial(page).entries.find((entry) => entry.key === key)
-      if (found) return found
-    }
-    return undefined
+  const findInListing = (signal: AbortSignal): Promise<Stored | undefined> =>
+    firstListed(deps, { start: initialOf(word), signal }, (entry) => entry.key === key)
+  return hasValue(await readQuickly(deps, key, options, options.isSecret ? findInListing : undefined))
+}
+
+/** The longest name with which the word begins. */
+async function nameAtOrAbove(deps: WordsDeps, word: string, options: NameOptions): Promise<string | undefined> {
+  const prefixes = prefixesOf(word)
+  const exists = await Promise.all(prefixes.map((prefix) => nameExists(deps, prefix, options)))
+  return prefixes.find((_prefix, index) => exists[index])
+}
+
+/** A name that begins with the word and a slash, as far as can be told quickly. */
+async function nameBelow(deps: WordsDeps, word: string, options: NameOptions): Promise<string | undefined> {
+  if (!isName(word)) return undefined
+
+  const { records } = deps
+  const start = `${word.normalize('NFC')}/`
+  const isBelow = (entry: Stored): boolean => entry.key.startsWith(namePrefix + start) && hasValue(entry)
+  const list = (signal: AbortSignal): Promise<Stored | undefined> =>
+    firstListed(deps, { start: options.isSecret ? initialOf(word) : start, signal }, isBelow)
+
+  const listed = options.offline || records.ownsAll() ? undefined : await askQuickly(deps, list, options)
+  const found = listed ?? storedBelow(records, namePrefix + start).find(hasValue)
+  return found?.key.slice(namePrefix.length)
+}
+
+/** Whether the word is a name, or a name begins with it and a slash. */
+export async function beginsName(deps: WordsDeps, word: string, options: Abortable): Promise<boolean> {
+  return (await nameExists(deps, word, options)) || (await nameBelow(deps, word, options)) !== undefined
+}
+
+const initialOf = (word: string): string => [...word.normalize('NFC')][0]!
+
+async function firstListed(
+  { records }: WordsDeps,
+  { start, signal }: { start: string; signal: AbortSignal },
+  matches: (entry: Stored) => boolean,
+): Promise<Stored | undefined> {
+  for await (const page of pagesBelow(records, namePrefix + start, { r: 'one', signal })) {
+    const found = acceptPartial(page).entries.find(matches)
+    if (found) return found
   }
-  return hasValue(await readQuickly(deps, key, options, isSecret ? findInListing : undefined))
+  return undefined
+}
+
+function storedBelow(records: WordsDeps['records'], prefix: string): IteratorObject<Stored> {
+  const keys: string[] = []
+  const unsubscribe = records.follow(prefix, ({ key }) => keys.push(key))
+  unsubscribe()
+
+  return keys.values().map((key) => records.peek(key))
 }
 
 /** Reads the local replica if it has the key's partition, or if no owner answers in time. */
 async function readQuickly(
-  { records, clock }: WordsDeps,
+  deps: WordsDeps,
   key: string,
-  { offline, signal }: WordOptions,
+  options: WordOptions,
   ask = async (signal: AbortSignal): Promise<Stored | undefined> =>
-    acceptPartial(await records.get(key, { r: 'one', signal })),
+    acceptPartial(await deps.records.get(key, { r: 'one', signal })),
 ): Promise<Stored> {
-  if (offline || records.isOwner(key)) return records.peek(key)
+  const { records } = deps
+  if (options.offline || records.isOwner(key)) return records.peek(key)
 
-  const found = await withDeadline(clock, askMs, 'looking up a word', ask, { signal }).catch((error: unknown) => {
+  return (await askQuickly(deps, ask, options)) ?? records.peek(key)
+}
+
+/** Undefined if no answer comes in time. */
+function askQuickly(
+  { clock }: WordsDeps,
+  ask: (signal: AbortSignal) => Promise<Stored | undefined>,
+  { signal }: Abortable,
+): Promise<Stored | undefined> {
+  return withDeadline(clock, askMs, 'looking up a word', ask, { signal }).catch((error: unknown) => {
     signal?.throwIfAborted()
     if (!isUnanswered(error) && codeOf(error) !== 'TIMED_OUT') throw error
+    return undefined
   })
-  return found ?? records.peek(key)
 }
 
 export class Words {
@@ -125,59 +205,80 @@ export class Words {
 
   /** Before a name is set. One that exists may still change. Throws NAME_TAKEN. */
   async requireFreeForName(word: string, options: WordOptions): Promise<void> {
-    const folderId = await this.folderIdOf(word, options)
-    if (folderId === undefined || (await this.#isAlsoName(word, folderId, options))) return
+    if (!isName(word)) return
 
-    throw new FoldersError('NAME_TAKEN', `'${word}' is a folder, so it cannot be a name too; choose another name`)
+    const name = word.normalize('NFC')
+    const isVisible = ({ id }: NamedFolder): boolean => !(options.isByKey && isPrivateId(id))
+    const folder = (await this.#folderAtOrAbove(name, options)) ?? this.#knownFolders(`${name}/`).find(isVisible)
+    if (!folder || (await nameExists(this.#deps, name, { ...options, isSecret: isPrivateId(folder.id) }))) return
+
+    const which = folder.name === name ? 'it cannot be a name too' : `'${word}' cannot be a name`
+    throw new FoldersError('NAME_TAKEN', `'${folder.name}' is a folder, so ${which}; choose another name`)
   }
 
   /** Before a folder is created or restored. Throws NAME_TAKEN. */
   async requireFreeForFolder(word: string, { isPrivate, signal }: Abortable & { isPrivate: boolean }): Promise<void> {
-    if (!(await nameExists(this.#deps, word, { isSecret: isPrivate, signal }))) return
+    const options = { isSecret: isPrivate, signal }
+    const [above, below] = await Promise.all([
+      nameAtOrAbove(this.#deps, word, options),
+      nameBelow(this.#deps, word, options),
+    ])
+    const name = above ?? below
+    if (name === undefined) return
 
+    const which = name === word.normalize('NFC') ? 'it cannot be a folder too' : `'${word}' cannot be a folder`
     throw new FoldersError(
       'NAME_TAKEN',
-      advise`'${word}' is a name, so it cannot be a folder too; call the folder differently, or run '${commands.nameRm(word)}' first`,
+      advise`'${name}' is a name, so ${which}; call the folder differently, or run '${commands.nameRm(name)}' first`,
     )
   }
 
-  /** Throws REF_AMBIGUOUS, with a spelling for each, if the word is both a folder and a name. */
+  /** Throws REF_AMBIGUOUS, with a spelling for each, if the word begins with both a folder and a name. */
   async requireOneMeaning(word: string, options: WordOptions): Promise<void> {
-    const folderId = await this.folderIdOf(word, options)
-    if (folderId === undefined || !(await this.#isAlsoName(word, folderId, options))) return
+    const folder = await this.#folderAtOrAbove(word, options)
+    if (!folder) return
 
-    throw new FoldersError('REF_AMBIGUOUS', `'${word}' is both a folder and a name; ${spellingsOf(word, folderId)}`)
+    const name = await nameAtOrAbove(this.#deps, word, { ...options, isSecret: isPrivateId(folder.id) })
+    if (name === undefined) return
+
+    const { both, spellings } = describeClash({ folder, name })
+    throw new FoldersError('REF_AMBIGUOUS', `${both}; ${spellings}`)
   }
 
-  /** The clashes of the folders that are open here, or whose records this machine stores. */
+  /** One clash for each folder that is open here, or whose record this machine stores. */
   async clashes({ signal }: Abortable): Promise<Trouble[]> {
-    const folderIds = new Map<string, string>()
-    for (const { name, id } of this.#storedDefinitions()) folderIds.set(name, id)
-    for (const { options } of this.#folders.all()) folderIds.set(options.name, options.id)
-
-    const check = async ([word, folderId]: [string, string]): Promise<Trouble[]> => {
+    const check = async (folder: NamedFolder): Promise<Trouble[]> => {
       // A listing of the members' names is too costly for each `status`.
-      if (!(await this.#isAlsoName(word, folderId, { offline: isPrivateId(folderId), signal }))) return []
+      const name =
+        (await nameAtOrAbove(this.#deps, folder.name, { offline: isPrivateId(folder.id), signal })) ??
+        (await nameBelow(this.#deps, folder.name, { offline: true }))
+      if (name === undefined) return []
 
-      const what = `'${word}' is both a folder and a name, so commands refuse it as ambiguous`
-      return [{ what, mend: `${spellingsOf(word, folderId)}; '${commands.nameRm(word)}' ends the clash` }]
+      const { both, spellings } = describeClash({ folder, name })
+      const what = `${both}, so commands refuse it as ambiguous`
+      return [{ what, mend: `${spellings}; '${commands.nameRm(name)}' ends the clash` }]
     }
-    return (await Promise.all(Array.from(folderIds, check))).flat()
+    return (await Promise.all(this.#knownFolders('').map(check))).flat()
   }
 
-  #storedDefinitions(): { name: string; id: string }[] {
-    const { records } = this.#deps
-    const keys: string[] = []
-    const unsubscribe = records.follow(folderPrefix, ({ key }) => keys.push(key))
-    unsubscribe()
-
-    return keys.flatMap((key) => {
-      const id = folderIdIn(records.peek(key))
-      return id === undefined ? [] : [{ name: key.slice(folderPrefix.length), id }]
-    })
+  /** The folder with the longest name with which the word begins. */
+  async #folderAtOrAbove(word: string, options: WordOptions): Promise<NamedFolder | undefined> {
+    const lookUp = async (name: string): Promise<NamedFolder | undefined> => {
+      const id = await this.folderIdOf(name, options)
+      return id === undefined ? undefined : { name, id }
+    }
+    return (await Promise.all(prefixesOf(word).map(lookUp))).find((folder) => folder !== undefined)
   }
 
-  #isAlsoName(word: string, folderId: string, options: WordOptions): Promise<boolean> {
-    return nameExists(this.#deps, word, { ...options, isSecret: isPrivateId(folderId) })
+  /** Those whose names begin with `start`, and that are open here or have their record here. */
+  #knownFolders(start: string): NamedFolder[] {
+    const ids = new Map<string, string>()
+    for (const record of storedBelow(this.#deps.records, folderPrefix + start)) {
+      const id = folderIdIn(record)
+      if (id !== undefined) ids.set(record.key.slice(folderPrefix.length), id)
+    }
+    for (const { options } of this.#folders.all()) if (options.name.startsWith(start)) ids.set(options.name, options.id)
+
+    return Array.from(ids, ([name, id]) => ({ name, id }))
   }
 }

@@ -79,8 +79,10 @@ function ipnsMethods({
         }
 
         // This takes no folder, but must not choose the name for a word that is both.
-        const unixfsRoot = async (word: string) => void (await words()?.requireOneMeaning(word, { signal }))
-        const value = await publishable(ref, resolversOf(components, { unixfsRoot }), members.self, { signal })
+        const { folder: _folder, ...resolvers } = resolversOf(components)
+        const requireOneMeaning = async (word: string): Promise<void> =>
+          await words()?.requireOneMeaning(word, { signal })
+        const value = await publishable(ref, { ...resolvers, requireOneMeaning }, members.self, { signal })
         if (components.isAlone) await beforePublish(members.self, value, { signal })
         const { record, servers } = await ipns.publish(value, { lifetimeMs, ttlMs, signal })
         await shareOwnValue(components, { signal })

@@ -23,7 +23,7 @@ export interface ClusterResolvers {
   names: { get(...given: Parameters<Names['get']>): Promise<{ value: string | null }> }
   /** The root of a folder's current content. `path` is what the caller will read below it. */
   folder?: (name: string, options: Abortable & { path: readonly string[] }) => Promise<CID | undefined>
-  /** Throws if the word is both a folder and a name. Without it, the folder is meant. */
+  /** Throws if the word begins with both a folder and a name. Without it, the longer is meant, or else the folder. */
   requireOneMeaning?: ((word: string, options: Abortable) => Promise<void>) | undefined
   /** The pins that have this label. */
   pinsLabeled?: (label: string, options: Abortable) => Promise<Concluded<Pick<PinInfo, 'cid' | 'since'>[]>>
@@ -111,6 +111,9 @@ class PrefixSearch {
       const value = (await this.#readName(name))?.value ?? null
       if (value === null) continue
       if (this.#quorumError) throw this.#quorumError
+
+      // A folder of the same word has been looked for already, unless this search takes no folders.
+      if (length > 1 || !this.#resolvers.folder) await this.#resolvers.requireOneMeaning?.(name, this.#options)
 
       const target = [value.trim(), ...path].join('/')
       if (isIpnsRef(target)) return await this.#followIpns(target)

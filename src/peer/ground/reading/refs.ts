@@ -113,7 +113,7 @@ async function resolveOnlyName(text: string, resolvers: NameResolvers | undefine
   if (!resolvers)
     throw new NodeError('NO_PEER', advise`names need a running peer: start one with '${commands.start()}'`)
 
-  const { folder: _folder, pinsLabeled: _pinsLabeled, ...onlyNames } = resolvers
+  const { folder: _folder, pinsLabeled: _pinsLabeled, requireOneMeaning: _requireOneMeaning, ...onlyNames } = resolvers
   const rest = withoutNamePrefix(text).replace(/\/+$/, '')
   const match = isName(rest) ? await findNamed(rest, onlyNames, options) : undefined
   if (match) return match

@@ -13,6 +13,7 @@ import { ZipBuffer } from 'node:zlib'
 import { listOperations } from '../../../../src/api/operation.ts'
 import { operations } from '../../../../src/api/operations.ts'
 import { createPeer } from '../../../../src/index.ts'
+import { partsOf } from '../../../../src/interfaces/library/open.ts'
 import { remotePeer } from '../../../../src/peer/http-client/remote-peer.ts'
 import { clientOf } from '../../../interfaces/kubo/client.ts'
 import { invited } from '../../../interfaces/library/peers.ts'
@@ -419,7 +420,9 @@ test('a visitor is not told to retry a symbolic link, or a path below a file', a
 })
 
 test('a path in a folder is not taken for a longer name', async () => {
-  await owner.names.set('club/docs', (await owner.add(at('elsewhere/photos'))).cid)
+  // As 0.8.0 allowed it.
+  const { names } = partsOf(owner).local.rpc.deps.needOnline().components
+  await names.set('club/docs', (await owner.add(at('elsewhere/photos'))).cid)
   const { url } = await owner.links.create(at('top/club/docs'))
   await owner.names.remove('club/docs')
 

@@ -52,8 +52,9 @@ async function started(t, { isOld = false } = {}) {
     }
     return () => step(read().catch(({ code }) => code))
   }
+  const read = (ref) => step(Array.fromAsync(peer.cat(ref), (piece) => Buffer.from(piece)).then((all) => all.join('')))
 
-  return { peer, other, step, folder, name, link }
+  return { peer, other, step, folder, name, link, read }
 }
 
 for (const isOld of [false, true]) {
@@ -129,8 +130,11 @@ test('a link follows its folder past a longer name, out of the trash, and into a
   await folder('docs', 'minutes')
   const visit = await link('docs/file')
 
+  // As 0.8.0 allowed it.
+  await step(peer.rpc.deps.needOnline().components.names.set('docs/file', 'text'))
   await name('docs/file', 'diagnosis')
   assert.equal(await visit(), 'minutes')
+  await step(peer.names.remove('docs/file'))
 
   await step(peer.folders.remove('docs', { yes: true }))
   await step(peer.pinRestore('docs'))
@@ -201,7 +205,14 @@ for (const isPrivate of [false, true])
     await refused(at.names.set('docs', 'text'))
     await refused(at.dag.put(bytesOf('{}'), { name: 'docs' }))
     await refused(at.add(bytesOf('release'), { expiresWith: 'docs' }))
-    await refused(peer.folders.create('news', { private: isPrivate, yes: true }))
+    await refused(at.names.set('docs/sub/deep', 'text'))
+
+    await name('team/list', 'third')
+    for (const word of ['news', 'news/old', 'team'])
+      await refused(peer.folders.create(word, { private: isPrivate, yes: true }))
+    await step(peer.folders.create('team/lists', { private: isPrivate, yes: true }))
+    await refused(peer.names.set('team', 'text'))
+    await step(at.names.set('docs2/sub', 'text'))
 
     await step(peer.folders.remove('docs', { yes: true }))
     await name('docs', 'second')
@@ -209,8 +220,7 @@ for (const isPrivate of [false, true])
   })
 
 test('a word that has become both is refused with a spelling for each, and links keep their targets', async (t) => {
-  const { peer, step, folder, name, link } = await started(t)
-  const read = (ref) => step(Array.fromAsync(peer.cat(ref), (piece) => Buffer.from(piece)).then((all) => all.join('')))
+  const { peer, step, folder, name, link, read } = await started(t)
   await folder('docs', 'minutes')
   const toFolder = await link('docs/file')
 
@@ -228,4 +238,28 @@ test('a word that has become both is refused with a spelling for each, and links
   assert.deepEqual([await read(`${folderRef}/file`), await read(nameRef)], ['minutes', 'release'])
   const toName = await link(nameRef)
   assert.deepEqual([await toFolder(), await toName()], ['minutes', 'release'])
+})
+
+test('a name and a folder of which one is a path below the other are refused in the same way', async (t) => {
+  const { peer, step, folder, name, read } = await started(t)
+  await folder('docs', 'minutes')
+  await folder('team/docs', 'rules')
+  await step(peer.folders.put('docs', 'other', bytesOf('beside')))
+
+  // As 0.8.0 allowed it.
+  for (const word of ['docs/file', 'team']) await step(peer.rpc.deps.needOnline().components.names.set(word, 'text'))
+  await name('docs/file', 'release')
+
+  const ref = 'docs/file'
+  for (const call of [() => peer.links.create(ref), () => peer.status(ref), () => peer.names.publish(ref)])
+    await assert.rejects(step(call()), { code: 'REF_AMBIGUOUS' })
+  await assert.rejects(read('team/docs/file'), /'team\/docs' is both a folder and a path below the name 'team'/)
+  const notices = (await step(peer.status())).notices.join()
+  assert.match(notices, /'docs\/file' is both a path in the folder 'docs' and a name/)
+  assert.match(notices, /'team\/docs' is both/)
+
+  const { message } = await read('docs/file').catch((error) => error)
+  const [, folderRef, nameRef] = /write (\S+) for the folder, or (\S+) for the name/.exec(message)
+  assert.deepEqual([await read(folderRef), await read(nameRef)], ['minutes', 'release'])
+  assert.equal(await read('docs/other'), 'beside')
 })
