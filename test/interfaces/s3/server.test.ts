@@ -76,6 +76,15 @@ test('a key reaches only its folders, also as the source of a copy', async () =>
   assert.equal((await fetch(`${client.endpoint.address}/other/secret`)).status, 403)
 })
 
+test('no bucket is created with a word that a name has, or begins with', async () => {
+  for (const name of ['news', 'team/list']) await peer.names.set(name, 'text')
+
+  for (const bucket of ['/news', '/team']) {
+    assert.equal(await client.outcome('PUT', bucket), '409 BucketAlreadyExists')
+    assert.equal(await client.outcome('GET', bucket), '404 NoSuchBucket')
+  }
+})
+
 test('removing a key breaks off its upload', async () => {
   const { id, secret } = await peer.keys.create('brief')
   const headers = { 'content-length': '6', expect: '100-continue' }

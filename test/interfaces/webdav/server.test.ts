@@ -67,6 +67,19 @@ test('a key reaches only its folders, and a read-only key changes nothing', asyn
     assert.equal(await dav.status(method, path), 403)
 })
 
+test('nothing at the top becomes a folder, so none can take the word of a name', async () => {
+  await peer.names.set('news', 'text')
+  await putDirectly('g', 'drafts/one', 'one')
+
+  assert.equal(await dav.status('MKCOL', '/news/'), 403)
+  for (const method of ['MOVE', 'COPY'])
+    for (const source of ['/g/', '/g/drafts/'])
+      assert.equal(await dav.status(method, source, { destination: '/news/' }), 409, `${method} ${source}`)
+
+  assert.deepEqual([await dav.status('GET', '/news/one'), await text('/g/drafts/one')], [404, 'one'])
+  assert.equal((await peer.names.get('news')).value, 'text')
+})
+
 test('a file keeps its bytes and time, with ranges and conditions', async () => {
   const bytes = bytesOf(2 * MiB + 5, 1)
   const put = await dav.send(
