@@ -1,6 +1,7 @@
 // Kubo's mutable file tree in a cluster: several writers, and a member that is off.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { CID } from 'multiformats/cid'
 import { clusterOf, eventually, settle } from '../../twins/cluster.ts'
 import { serve, treeOf } from './client.ts'
 
@@ -36,4 +37,18 @@ test('the tree outlasts the member that wrote it, and its versions do not pile u
   await cluster[1].peer.gc()
   assert.equal(await trees[1].read('/last'), 'from the lost member')
   assert.equal(await trees[1].read('/after'), 'without it')
+})
+
+test('a holder that was off during a removal keeps the item too, in one root in the trash', async () => {
+  const item = CID.parse((await trees[0].stat('/last')).Hash)
+  await trees[0].files('rm?arg=/last')
+
+  await cluster[2].start()
+  await eventually('the old roots have ended', async () => (await pins()).length === 1)
+  await settle(cluster)
+  assert.equal((await pins({ removed: true })).length, 1)
+
+  const { store } = cluster[2].peer.rpc.deps
+  await store.gc({})
+  assert.ok(store.has(item))
 })

@@ -4,6 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { diffEntries, isSameContent } from '../../../content/files/read/diff.ts'
 import { codecs } from '../../../core/block.ts'
+import { isUnanswered } from '../../../core/inconclusive.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { keyOfNode } from '../../../core/walk.ts'
 import { clusterPins } from '../../ground/pins/pinning-deps.ts'
@@ -22,8 +24,8 @@ interface Displaced extends Item {
 }
 
 /**
- * Call it while `before` is still pinned. Returns false if no machine that has `before` has agreed to keep the items, so
- * that it must not skip the trash.
+ * Call it while `before` is still pinned. Returns false if that root must not skip the trash: no machine that has it has
+ * agreed to keep the items, or one of its holders is absent.
  */
 export async function spareDisplaced(
   deps: RpcDeps,
@@ -32,18 +34,42 @@ export async function spareDisplaced(
   const comparison = new TreeComparison(deps.readable, { signal })
   await comparison.compare({ cid: before, tsize: 0 }, after)
   const displaced = comparison.displaced()
-  if (displaced.length === 0) return true
+  if (displaced.length === 0) return !(await hasAbsentHolder(deps, before, { signal }))
 
   const removed = displaced.filter(({ isRemoved }) => isRemoved).map(({ cid }) => cid)
   await deps.needOnline().components.servedContent.withholdRemoved(removed, { signal })
 
   const parts = displaced.length > fileTreeLimits.sparedItemsMax ? [before] : displaced.map(({ cid }) => cid)
   const sizeBytes = displaced.reduce((sum, { tsize }) => sum + tsize, 0)
-  const [isSparedElsewhere] = await Promise.all([
+  const [elsewhere] = await Promise.all([
     clusterPins(deps.pinning())?.spareElsewhere(before, { parts, sizeBytes, signal }),
     deps.store.spareRemoved(parts, sizeBytes),
   ])
-  return isSparedElsewhere === true || deps.store.pins.get(before) !== undefined
+  const isSpared = elsewhere?.isWhole === true || deps.store.pins.get(before) !== undefined
+  return isSpared && !(await hasAbsentHolder(deps, before, { failed: elsewhere?.failed, signal }))
+}
+
+/**
+ * Such a holder learns of no removal until it returns, so only the trash keeps its copy of what is removed now or later.
+ * It is no holder of the later roots, so an absence puts one root there.
+ */
+async function hasAbsentHolder(
+  deps: RpcDeps,
+  root: CID,
+  { failed = [], signal }: Abortable & { failed?: readonly PeerId[] | undefined },
+): Promise<boolean> {
+  const pins = clusterPins(deps.pinning())
+  const members = pins ? deps.needOnline().components.members.members() : []
+  const absent = new Set([...failed, ...members.filter(({ liveness }) => liveness !== 'alive').map(({ peer }) => peer)])
+  if (!pins || absent.size === 0) return false
+
+  try {
+    const [pin] = await pins.statuses([root], { signal })
+    return pin?.places.some(({ peerId }) => absent.has(peerId)) === true
+  } catch (error) {
+    if (!isUnanswered(error)) throw error
+    return true
+  }
 }
 
 /** It reads only the directories on changed paths, and fetches nothing. */
