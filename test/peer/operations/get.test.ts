@@ -2,8 +2,9 @@
 // some are corrupted at their source, nor cause the same bytes to be fetched repeatedly.
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -97,4 +98,50 @@ test('files that were added by reference can swap paths too, with or without a r
       [],
     )
   }
+})
+
+test('a get that may overwrite is refused before it writes anything', async () => {
+  const from = await made('refused', contentsOf('new', 2, 10))
+  await mkdir(join(from, 'deep'))
+  await writeFile(join(from, 'deep/file'), 'new')
+  await symlink('file', join(from, 'link'))
+  const { cid } = await source.add(from)
+  const old = await added('replaced', contentsOf('old', 1, 10))
+
+  const pipe = (path: string) => execFileSync('mkfifo', [path])
+  const cases = [
+    ['deep', (path: string) => writeFile(path, 'mine'), 'TARGET_EXISTS', {}],
+    ['deep/file', mkdir, 'TARGET_EXISTS', {}],
+    ['link', mkdir, 'TARGET_EXISTS', {}],
+    ['link', pipe, 'SPECIAL_FILE', {}],
+    ['deep/file', pipe, 'SPECIAL_FILE', { delete: true }],
+    ['deep/file', pipe, 'SPECIAL_FILE', { since: old }],
+  ] as const
+
+  for (const [at, [path, make, code, options]] of cases.entries()) {
+    if (make === pipe && process.platform === 'win32') continue
+    const output = await made(`refusing ${at}`, contentsOf('old', 1, 10))
+    if (path === 'deep/file') await mkdir(join(output, 'deep'))
+    await make(join(output, path))
+
+    await assert.rejects(source.get(cid, { output, overwrite: true, ...options }), { code })
+    assert.deepEqual((await readdir(output)).sort(), [nameOf(0), path.split('/')[0]], `case ${at}`)
+    assert.deepEqual([await readFile(join(output, nameOf(0)))], contentsOf('old', 1, 10))
+  }
+})
+
+test('no file is replaced if the directory of another is not writable', {
+  skip: (process.getuid?.() ?? 0) === 0 && 'needs a user whom modes restrict',
+}, async (t) => {
+  const versions = { old: await made('locked old', []), new: await made('locked new', []) }
+  for (const [text, path] of Object.entries(versions)) {
+    await mkdir(join(path, 'locked'))
+    for (const name of ['a', 'locked/b']) await writeFile(join(path, name), text)
+  }
+  await chmod(join(versions.old, 'locked'), 0o500)
+  t.after(() => chmod(join(versions.old, 'locked'), 0o700))
+
+  const { cid } = await source.add(versions.new)
+  await assert.rejects(source.get(cid, { output: versions.old, overwrite: true }), { code: 'PERMISSION' })
+  assert.equal(await readFile(join(versions.old, 'a'), 'utf8'), 'old')
 })

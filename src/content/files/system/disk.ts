@@ -169,6 +169,11 @@ export function describe(path: string): Promise<Stats | undefined> {
   )
 }
 
+/** Throws PERMISSION unless this user may change the entries of a directory. */
+export function requireWriteAccess(path: string): Promise<void> {
+  return call('write to', path, (done) => fs.access(path, fs.constants.W_OK, done))
+}
+
 /** A fingerprint of a file's state on the disk. Any modification, even a rename, changes `mark`. */
 export interface Mark extends Place {
   mark: string

@@ -11,6 +11,7 @@ import { codecs, matches } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
+import type { ContentType } from '../read/list.ts'
 import { leavesOf } from '../read/read.ts'
 import type { Stats } from '../system/disk.ts'
 import { closeFile, describe, makeLink, openToRead, readAt, readLink, remove } from '../system/disk.ts'
@@ -58,6 +59,11 @@ export async function isOnDisk(reader: BlockReader, cid: CID, path: string, opti
   return node.type === 'file' && (await hasContent(reader, { cid, path, sizeBytes: node.sizeBytes }, stats, options))
 }
 
+export function typeOf(stats: Stats): ContentType {
+  if (stats.isDirectory()) return 'directory'
+  return stats.isSymbolicLink() ? 'symlink' : 'file'
+}
+
 /** Throws TARGET_EXISTS or SPECIAL_FILE unless a file may take the place of what is there. */
 export async function requireOverwritable(path: string, stats: Stats, { overwrite = false }): Promise<void> {
   if (stats.isDirectory())
@@ -94,11 +100,8 @@ async function requireReplaceable(path: string, stats: Stats): Promise<void> {
   )
 }
 
-/** Creates a symbolic link; false if an identical one exists. Throws DAG_INVALID, TARGET_EXISTS, SPECIAL_FILE. */
+/** Creates a symbolic link; false if an identical one exists. Throws TARGET_EXISTS and SPECIAL_FILE. */
 export async function placeLink(path: string, target: Uint8Array, { overwrite = false }): Promise<boolean> {
-  if (target.byteLength === 0 || target.includes(0))
-    throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has an invalid target`)
-
   const stats = await describe(path)
   if (stats) {
     const isIdentical = stats.isSymbolicLink() && Buffer.compare(await readLink(path), target) === 0

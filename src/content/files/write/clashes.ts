@@ -7,23 +7,27 @@ import { codecs } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import type { Tree } from '../read/diff.ts'
-import { linksIn } from '../read/list.ts'
+import { type ContentType, linksIn } from '../read/list.ts'
 import { describe, readFolder } from '../system/disk.ts'
 import { unixfsOf } from '../unixfs/unixfs.ts'
-import { directoryBlocked, isOnDisk, requireOverwritable } from './already-there.ts'
+import { directoryBlocked, isOnDisk, requireOverwritable, typeOf } from './already-there.ts'
 import { joinNormalized } from './names.ts'
 import { isGuestState, isTemporary } from './temporary.ts'
 
 interface ClashOptions extends Abortable {
   /** Also refuse an entry on the disk that the content lacks. */
   exclusive?: boolean | undefined
+  /** Files and links may be replaced, so their content is not compared. */
+  overwrite?: boolean | undefined
+  /** An entry of another type is no clash: the writer removes it, or reports it after it has written the rest. */
+  delete?: boolean | undefined
 }
 
-/** Throws TARGET_EXISTS if the directory `path` has other content under one of the names that would be written. */
+/** Throws TARGET_EXISTS if the directory `path` has something that may not be replaced under a name to be written. */
 export async function requireNoClash({ reader, root }: Tree, path: string, options: ClashOptions): Promise<void> {
   try {
     // The loop also visits the directories that it adds.
-    const waiting = (await isDirectory(reader, root, options)) ? [{ cid: root, path }] : []
+    const waiting = (await typeAt(reader, root, options)) === 'directory' ? [{ cid: root, path }] : []
     for (const directory of waiting) waiting.push(...(await compare(reader, directory, options)))
   } catch (error) {
     // What cannot be read or fetched is the writer's to report, after it has written the rest.
@@ -55,23 +59,28 @@ async function compare(
     const stats = await describe(path)
     if (!stats) continue
 
-    if (await isDirectory(reader, cid, options)) {
+    const type = await typeAt(reader, cid, options)
+    if (options.delete && type !== typeOf(stats)) continue
+
+    if (type === 'directory') {
       if (!stats.isDirectory()) throw directoryBlocked(path, stats)
       common.push({ cid, path })
-    } else if (!(await isOnDisk(reader, cid, path, options))) {
-      await requireOverwritable(path, stats, { overwrite: false })
+      continue
     }
+
+    const isSettled = options.overwrite && stats.isFile()
+    if (!isSettled && !(await isOnDisk(reader, cid, path, options))) await requireOverwritable(path, stats, options)
   }
 
   if (options.exclusive && unmatched.size > 0) throw hasOtherEntries(directory.path)
   return common
 }
 
-async function isDirectory(reader: BlockReader, cid: CID, options: Abortable): Promise<boolean> {
-  if (cid.code === codecs.raw) return false
+async function typeAt(reader: BlockReader, cid: CID, options: Abortable): Promise<ContentType> {
+  if (cid.code === codecs.raw) return 'file'
 
   const { type } = unixfsOf(await reader.get(cid, options))
-  return type === 'directory' || type === 'shard'
+  return type === 'shard' ? 'directory' : type
 }
 
 async function namesIn(path: string): Promise<Set<string>> {

@@ -21,7 +21,7 @@ import { diffTrees, type Tree, type TreeChange } from '../read/diff.ts'
 import { linksIn } from '../read/list.ts'
 import { describe, markAt, readFolder, remove, removeFolder } from '../system/disk.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
-import { isOnDisk } from './already-there.ts'
+import { isOnDisk, requireOverwritable } from './already-there.ts'
 import { type Cleared, clearEntry } from './earlier.ts'
 import { FolderModes } from './folder-modes.ts'
 import type { ClaimsByName } from './folder-notes.ts'
@@ -123,6 +123,9 @@ async function examine(
     else if (stats.isDirectory()) found = 'directory'
     else if (mark && mark === (await mirror.ownMarkAt(path, { old, signal }))) found = 'own'
     else if (after && !overwrite && (await isOnDisk(versions.after.reader, after.cid, path, { signal }))) found = 'new'
+
+    const isReplaced = overwrite && found === 'other' && after !== undefined && after.type !== 'directory'
+    if (stats && isReplaced) await requireOverwritable(path, stats, { overwrite })
 
     if (found === 'directory') {
       realDirectories.add(path)

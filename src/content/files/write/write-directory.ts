@@ -22,8 +22,8 @@ export async function writeDirectory(
 
   // A run that is resumed would read all of its files twice.
   const isResumed = mirror.last?.root.equals(root) === true && !mirror.last.isDone
-  const mayReplace = options.overwrite || remove
-  if (options.exclusive || !(isResumed || mayReplace)) await requireNoClash({ reader, root }, path, options)
+  const skipsContent = options.overwrite || (isResumed && !options.exclusive)
+  await requireNoClash({ reader, root }, path, { ...options, overwrite: skipsContent })
 
   await mirror.recordRun({ root, since: undefined, isDone: false })
 

@@ -32,11 +32,12 @@ import {
   moveNew,
   remove,
   rename,
+  requireWriteAccess,
   type Stats,
 } from '../system/disk.ts'
 import type { Link } from '../unixfs/dag-pb.ts'
 import { type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
-import { directoryBlocked, hasContent, isOnDisk, placeLink, requireOverwritable } from './already-there.ts'
+import { directoryBlocked, hasContent, isOnDisk, placeLink, requireOverwritable, typeOf } from './already-there.ts'
 import { type AttributeOptions, AttributeWriter, keptFile } from './attribute-writer.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
@@ -289,6 +290,12 @@ class TreeWriter implements AsyncDisposable {
     const files = this.#postponedReplacements ?? []
     const cids = files.map(({ cid }) => cid)
     this.#postponedReplacements = undefined
+    if (files.length === 0) return
+
+    // What the disk refuses must show before the first file is replaced.
+    await this.#smallFiles.place()
+    for (const folder of new Set(files.map(({ path }) => dirname(path)))) await requireWriteAccess(folder)
+
     await this.#reader.fetchAll?.(cids, { signal, copiesReferences: true })
     await this.#writeAll(files)
   }
@@ -414,6 +421,8 @@ class TreeWriter implements AsyncDisposable {
         return
 
       case 'symlink':
+        if (node.target.byteLength === 0 || node.target.includes(0))
+          throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has an invalid target`)
         if (this.#symlinks.length >= fileIoLimits.exportSymlinksMax)
           throw new FilesError(
             'DAG_TOO_LARGE',
@@ -580,9 +589,4 @@ class TreeWriter implements AsyncDisposable {
     else this.#progress.keptCount++
     this.#progress.fileCount++
   }
-}
-
-function typeOf(stats: Stats): ContentType {
-  if (stats.isDirectory()) return 'directory'
-  return stats.isSymbolicLink() ? 'symlink' : 'file'
 }
