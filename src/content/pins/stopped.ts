@@ -5,7 +5,6 @@ import { decodeReplicaRow } from './holder/copy-rows.ts'
 import {
   decodePin,
   isClusterPin,
-  isWanted,
   mergePins,
   ownPrefix,
   type Pin,
@@ -15,8 +14,8 @@ import {
   replicaPrefix,
 } from './pin.ts'
 
-/** The pin of a root, if it was removed when this member last heard of it. The root stays while it is in the trash. */
-export function removedPinIn(
+/** The cluster pin of a root, as this member last heard of it. The root stays while that pin is in the trash. */
+export function lastKnownPinIn(
   table: Table,
   root: CID,
   recordOf: (key: string) => Parameters<typeof pinOf>[0],
@@ -29,6 +28,5 @@ export function removedPinIn(
   const own = table.get(ownPrefix + key)
   const known = [pinOf(recordOf(key)), replica && decodeReplicaRow(replica).pin, own && decodePin(own)]
 
-  const pin = known.filter((each) => each !== undefined).reduce(mergePins)
-  return isWanted(pin) ? undefined : pin
+  return known.filter((each) => each !== undefined).reduce(mergePins)
 }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
+import { Cluster, offline } from '../../twins/cluster.ts'
 import { temporary } from './peers.ts'
 
 const open = { network: 'open', bootstrap: [] }
@@ -41,6 +42,22 @@ for (const [kind, settings] of Object.entries({ 'a member': {}, 'an open peer': 
         ['album'],
       )
     }
+  })
+
+  test(`${kind} that is stopped lists its pins with their labels, and no expired one`, async (t) => {
+    await using machines = new Cluster()
+    const machine = await machines.start('one', settings)
+    const expiresMs = Date.now() + 3_600_000
+    await machine.peer.add(new Blob(['kept']), { label: 'kept' })
+    await machine.peer.add(new Blob(['brief']), { label: 'brief', expiresMs })
+    await machine.stop()
+
+    await using stopped = await offline(machine)
+    const labels = async () => (await Array.fromAsync(stopped.pinList(), ({ label }) => label)).sort()
+    assert.deepEqual(await labels(), ['brief', 'kept'])
+
+    t.mock.timers.enable({ apis: ['Date'], now: expiresMs + 1 })
+    assert.deepEqual(await labels(), ['kept'])
   })
 }
 

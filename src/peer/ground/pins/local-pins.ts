@@ -13,7 +13,7 @@ import {
   unpinnedPrefix,
 } from '../../../content/pins/pin.ts'
 import type { Roots } from '../../../content/pins/ports.ts'
-import { removedPinIn } from '../../../content/pins/stopped.ts'
+import { lastKnownPinIn } from '../../../content/pins/stopped.ts'
 import type { PinOptions } from '../../../content/pins/types.ts'
 import { localRecord } from '../../../content/records/local-records.ts'
 import type { Store } from '../../../content/store/open.ts'
@@ -95,12 +95,12 @@ export function unpinOneVersion(pinning: LocalPinsDeps, { cid, kept }: { cid: CI
   return roots.add(kept, { edits: [], reason: superseded, rows, keepsRequests: true, expiry: roots.expiryOf?.(kept) })
 }
 
-/** Without a running peer: the removed cluster pin for which the store still has this root. */
-export function removedPinOf({ store, components }: LocalPinsDeps, cid: CID): Pin | undefined {
+/** Without a running peer: the cluster pin for which the store has this root. It may have ended. */
+export function lastKnownPinOf({ store, components }: LocalPinsDeps, cid: CID): Pin | undefined {
   if (components) return undefined
 
   const recordOf = (key: string) => localRecord(store.table(clusterTables.records), key)
-  return removedPinIn(store.table(clusterTables.pins), cid, recordOf)
+  return lastKnownPinIn(store.table(clusterTables.pins), cid, recordOf)
 }
 
 /** The other version of `cid`, if both are local pins. */

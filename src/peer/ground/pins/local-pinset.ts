@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
-import { endOf } from '../../../content/pins/pin.ts'
+import { endOf, isWanted } from '../../../content/pins/pin.ts'
 import type { BriefPin } from '../../../content/pins/types.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { timeOf } from '../../../core/units.ts'
@@ -14,7 +14,14 @@ import { nameLookup } from '../../node/named-content.ts'
 import { type DamagedPin, repairAdvice } from './damaged-pins.ts'
 import { awaitedName } from './local-expiry.ts'
 import { localLabelOf } from './local-labels.ts'
-import { otherLocalVersion, pinLocally, removedPinOf, removeLocalRoot, rootsIn, unpinOneVersion } from './local-pins.ts'
+import {
+  lastKnownPinOf,
+  otherLocalVersion,
+  pinLocally,
+  removeLocalRoot,
+  rootsIn,
+  unpinOneVersion,
+} from './local-pins.ts'
 import { noClusterCopies, notPinned, notRemoved, stillPinned, unpinnedInfo } from './pin-info.ts'
 import { overruledNote, withNote } from './pin-notes.ts'
 import { expiryOf, labelsOf, type PinRequestOptions } from './pin-request.ts'
@@ -162,7 +169,16 @@ export class LocalPinset implements Pinset {
   }
 
   #isPinned(cid: CID): boolean {
-    return rootsIn(this.#pinning).has(cid) && !removedPinOf(this.#pinning, cid)
+    const { clock, components } = this.#pinning
+    if (!rootsIn(this.#pinning).has(cid)) return false
+    if (components) return true
+
+    // Only a running peer releases the root of a pin that has ended.
+    const pin = lastKnownPinOf(this.#pinning, cid)
+    if (pin && !isWanted(pin)) return false
+
+    const endMs = pin ? endOf(pin) : rootsIn(this.#pinning).expiryOf?.(cid)?.atMs
+    return endMs === undefined || endMs > clock.nowMs()
   }
 
   async *#trash({ signal }: Abortable): AsyncGenerator<PinInfo> {
@@ -172,12 +188,19 @@ export class LocalPinset implements Pinset {
     const breaks = new Breaks(clock)
     for (const { cid } of store.pins.list()) {
       await breaks.due({ signal })
-      const pin = removedPinOf(this.#pinning, cid)
-      const endMs = pin && endOf(pin)
+      const pin = lastKnownPinOf(this.#pinning, cid)
+      const endMs = pin && !isWanted(pin) ? endOf(pin) : undefined
       if (endMs === undefined || endMs <= clock.nowMs()) continue
 
       yield { ...unpinnedInfo(cid.toString()), ...(pin?.label && { label: pin.label.name }), expires: timeOf(endMs) }
     }
+  }
+
+  #labelOf(cid: CID): Pick<PinInfo, 'label' | 'since'> {
+    const local = localLabelOf(this.#pinning.store.pins, this.#pinning.components, cid)
+    const recorded = local.label === undefined ? lastKnownPinOf(this.#pinning, cid)?.label : undefined
+
+    return recorded?.name === undefined ? local : { label: recorded.name, since: timeOf(recorded.atMs) }
   }
 
   /** `missing` is a block that the pin lacks. */
@@ -190,7 +213,7 @@ export class LocalPinset implements Pinset {
       ...noClusterCopies,
       cid: cid.toString(),
       ...(otherVersion && { alsoAs: otherVersion.toString() }),
-      ...localLabelOf(store.pins, components, cid),
+      ...this.#labelOf(cid),
       ...(store.pins.get(cid)?.isForNames && { forNames: true }),
       ...(expiry && { expires: timeOf(expiry.atMs) }),
       copies: 1,
