@@ -1,17 +1,22 @@
 // The content at which a name points. Names are indexed by it, so that removing a pin need not list all names.
 import type { CID } from 'multiformats/cid'
-import { parseRef } from '../../core/ref.ts'
+import { parseRef, type Ref } from '../../core/ref.ts'
 import type { Fingerprinter } from './indexed-table.ts'
 
 export const namePrefix = 'name/'
 
-/** The CID at which a name's value begins. Undefined if the value is other text. */
-export function targetOf(value: string): CID | undefined {
+/** Undefined if a name's value is other text. */
+export function refOf(value: string): Ref | undefined {
   try {
-    return parseRef(value.trim()).root.toV1()
+    return parseRef(value.trim())
   } catch {
     return undefined
   }
+}
+
+/** The CID at which a name's value begins. Undefined if the value is other text. */
+export function targetOf(value: string): CID | undefined {
+  return refOf(value)?.root.toV1()
 }
 
 /** The content at which a name points by any of its values, each once. */

@@ -15,7 +15,16 @@ import type { Records } from '../../content/records/records.ts'
 import type { Aliases } from '../../content/store/aliases.ts'
 import type { GcRoots } from '../../content/store/gc-roots.ts'
 import type { RoomClaims } from '../../core/claims.ts'
-import type { BlockStore, Dht, FindProviders, HttpsGet, LinksOf, Table, TransactionalTable } from '../../core/ports.ts'
+import type {
+  BlockReader,
+  BlockStore,
+  Dht,
+  FindProviders,
+  HttpsGet,
+  LinksOf,
+  Table,
+  TransactionalTable,
+} from '../../core/ports.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
 import type { Exchange } from '../../network/exchange/exchange.ts'
@@ -116,6 +125,8 @@ export interface Components extends AsyncDisposable {
   /** The store's roots. Adding or removing one also announces or withdraws it. */
   readonly roots: Roots
   readonly localPins: LocalPins | undefined
+  /** Fetches nothing. */
+  readonly localBlocks: BlockReader
   readonly names: Names
   readonly ipns: Ipns
   readonly loops: readonly WorkerLoop[]
@@ -192,6 +203,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     pins,
     roots,
     localPins: ports.localPins,
+    localBlocks: ports.readable ?? ports.store,
     names,
     ipns,
     loops,

@@ -141,6 +141,41 @@ for (const [kind, { peer }] of Object.entries(machines)) {
   })
 }
 
+test('an open peer serves the path that a name has in an old tree, but not what was removed beside it', async () => {
+  const { peer } = machines.open
+  const { files, write, stat } = treeOf(apis.open)
+  const { store, needOnline } = peer.rpc.deps
+  const isServed = (cid) => needOnline().components.servedContent.refusalOf(cid, 'roots') === undefined
+  const cidOf = async (path) => CID.parse((await stat(path)).Hash)
+  const pinCount = store.pins.count
+
+  const paths = ['/p/blog/post', '/p/docs/page', '/p/hidden', '/q/shop/item', '/q/hidden']
+  for (const path of paths) await write(path, `in ${path}`, 'parents=true')
+  const [post, page, hidden, item, besideItem, root, p, q, docs] = await Promise.all(
+    [...paths, '/', '/p', '/q', '/p/docs'].map(cidOf),
+  )
+  await peer.names.publish(`/ipfs/${root}/p/blog`)
+  await peer.names.set('docs', `${root}/p/docs`)
+  await peer.names.set('shop', `${q}/shop`)
+
+  for (const path of ['/p', '/q']) await files(`rm?arg=${path}&recursive=true`)
+  assert.ok(!isServed(hidden))
+  await eventually('a directory in the tree is reduced to its named path too', () => !isServed(besideItem))
+
+  await peer.gc()
+  for (const cid of [root, p, q, post, page, item]) assert.ok(store.has(cid) && isServed(cid), `${cid}`)
+  assert.ok(!store.has(hidden))
+  await assert.rejects(peer.pinRemove(`${docs}`), { code: 'STILL_NAMED' })
+  assert.doesNotMatch((await peer.names.set('docs', `${root}/p/docs`)).note, /not the root of a pin/)
+
+  await peer.names.publish('bafkqaaa')
+  await eventually('each path ends with its own name', () => !isServed(post))
+  assert.ok(isServed(root) && isServed(page))
+
+  for (const name of ['docs', 'shop']) await peer.names.remove(name)
+  await eventually('the paths are released', () => store.pins.count === pinCount)
+})
+
 test('a removed pin stays in the trash when the tree passes through its content', async () => {
   await write('/trashed', 'restorable')
   const { Hash: root } = await stat('/')

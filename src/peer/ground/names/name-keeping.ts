@@ -13,15 +13,22 @@ import { impliedBytes } from '../../../core/block.ts'
 import { acceptPartial, Inconclusive, untilGap } from '../../../core/inconclusive.ts'
 import { counted } from '../../../core/units.ts'
 import type { Components } from '../../node/assemble.ts'
+import { type PathSources, pinsOnPath } from '../../node/named-content.ts'
 import { failedCheck, passedCheck } from '../check-results.ts'
 import { operationLimits, operationTimes } from '../limits.ts'
 
-export interface KeepingDeps extends Pick<Components, 'records' | 'roots' | 'names' | 'isAlone'> {
+export interface KeepingDeps extends Pick<Components, 'records' | 'roots' | 'names' | 'isAlone'>, PathSources {
   clock: Clock
 }
 
 /** `unknown`: the members that store the pin's record did not answer. */
 type Keeping = 'pinned' | 'trash' | 'unpinned' | 'unknown'
+
+/** The CID whose pin would keep a name's value. Undefined if the value is other text. */
+export async function rootToKeep(deps: KeepingDeps, value: string, options: Abortable): Promise<CID | undefined> {
+  const [pin] = await pinsOnPath(deps, value, options)
+  return pin ?? targetOf(value)
+}
 
 /** Reads one record, however many pins there are. It never fails for lack of answers. */
 export async function keepingOf(deps: KeepingDeps, root: CID, options: Abortable): Promise<Keeping> {
@@ -81,7 +88,7 @@ export async function noteOnValue(deps: KeepingDeps, value: string, options: Abo
 
 /** Undefined if a pin keeps the content, or if the value is other text. */
 async function warningOn(deps: KeepingDeps, value: string, options: Abortable): Promise<string | undefined> {
-  const root = targetOf(value)
+  const root = await rootToKeep(deps, value, options)
   if (!root) return undefined
 
   const keeping = await keepingOf(deps, root, options)
@@ -132,7 +139,7 @@ async function doubtfulTargets(deps: KeepingDeps, { signal }: Abortable) {
 
   for await (const { name, value, conflicts } of names) {
     for (const text of new Set([value, ...conflicts])) {
-      const root = text === null ? undefined : targetOf(text)
+      const root = text === null ? undefined : await rootToKeep(deps, text, { signal })
       if (root && !isSurelyPinned(deps, root)) targets.push({ name, root })
     }
   }

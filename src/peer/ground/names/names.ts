@@ -108,7 +108,8 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
       operations.run(options, (signal) => needNames().get(name, { ...definedOnly(options), signal })),
     set: (name, value, options = {}) =>
       operations.run(options, async (signal) => {
-        const { names, records, roots, isAlone } = requireRecords(needOnline())
+        const components = needOnline()
+        const { names } = requireRecords(components)
         await deps.words()?.requireFreeForName(name, { ...options, signal })
         if (options.pin) return await deps.setPinned(name, value, { ...definedOnly(options), signal })
 
@@ -124,7 +125,7 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
         )
 
         // After the write: from then on, the pin cannot be removed without `force`.
-        return { ...written, ...(await noteOnValue({ names, records, roots, isAlone, clock }, value, { signal })) }
+        return { ...written, ...(await noteOnValue({ ...components, clock }, value, { signal })) }
       }),
     remove: (name, options = {}) =>
       operations.run(options, (signal) =>

@@ -15,6 +15,7 @@ import type { Components } from '../../node/assemble.ts'
 import { keyIn, type ListedKey, listKeys } from '../../node/ipns/key-listing.ts'
 import { ipnsLimits, ipnsTimes } from '../../node/ipns/limits.ts'
 import { encodeKey, type KeyState, readersOf, type SignedValue, type StoredKey } from '../../node/ipns/record.ts'
+import { pinsOnPath } from '../../node/named-content.ts'
 import { publicationOf } from '../publishing/record.ts'
 import { openKey, sealKey } from './sealing.ts'
 
@@ -118,7 +119,10 @@ export class KeyStore {
   ): Promise<Concluded<boolean>> {
     const { isAlone, roots, records, ledger } = this.components
     const root = targetOf(value)
-    if (isAlone) return !root || !awaitsTarget || roots.has(root)
+    if (isAlone) {
+      if (!root || !awaitsTarget || roots.has(root)) return true
+      return (await pinsOnPath(this.components, value, { signal })).length > 0
+    }
     if (!root) return !this.#pointsAtMachine(value)
 
     const read = await records.get(publicationKey(root), { signal })

@@ -20,9 +20,11 @@ import { fileTreeName } from '../../../../content/records/name-keys.ts'
 import { targetsOf } from '../../../../content/records/name-targets.ts'
 import { requireName, type SetOptions } from '../../../../content/records/names.ts'
 import type { BlockWriter } from '../../../../core/ports.ts'
+import type { Ref } from '../../../../core/ref.ts'
 import { counted } from '../../../../core/units.ts'
 import { NodeError } from '../../../home/errors.ts'
 import { requireRecords } from '../../../node/membership.ts'
+import { missingPath, pathsNamedIn } from '../../../node/named-content.ts'
 import { operationLimits } from '../../limits.ts'
 import { contentOf } from '../../reading/content.ts'
 import type { KeyOptions } from '../../reading/reading.ts'
@@ -30,6 +32,7 @@ import { removeLocalRoot } from '../local-pins.ts'
 import { withNote } from '../pin-notes.ts'
 import type { PinRequestOptions } from '../pin-request.ts'
 import { copiesAdded } from '../pin-results.ts'
+import { keepParents, resolveWithParents } from '../pinned-path.ts'
 import { clusterPins } from '../pinning-deps.ts'
 import { pinContent } from '../pins.ts'
 import { waitForCopies } from '../wait-for-copies.ts'
@@ -318,35 +321,53 @@ export class NamedPins {
    * An old root of the file tree must not wait for a name, since it would keep and serve all that is removed later. So
    * the tree pins a named part instead, and releases it like an earlier value, once no name points to it.
    */
-  #keeperOfParts({ name, isByKey }: NameWrite, { signal }: Abortable): Replacing['keepPart'] {
-    if (name !== fileTreeName) return undefined
+  #keeperOfParts(write: NameWrite, options: Abortable): Replacing['keepPart'] {
+    if (write.name !== fileTreeName) return undefined
 
-    return async (root) => {
-      const { readable, needOnline, random } = this.#deps
-      const pinning = this.#deps.pinning()
-      using lease = readable.lease('named part', { isForPin: true })
-      await using content = contentOf({ store: readable, online: needOnline() }, { root, lease, signal })
-      if (clusterPins(pinning)) await content.fetchDag(root, { signal })
+    return (root) => this.#rootTurns.run(root.toV1().toString(), () => this.#pinPart(write, root, options))
+  }
 
-      const cid = root.toV1().toString()
-      const job = { name, previous: [cid], request: undefined, isOffloaded: false, isByKey, skipsTrash: false }
-      // No write expects this version, so the request is obsolete from the start.
-      const tag = newNameTag(name, 'part', random)
+  async #pinPart({ name, isByKey }: NameWrite, root: CID, { signal }: Abortable): Promise<void> {
+    const { readable, needOnline, random } = this.#deps
+    const pinning = this.#deps.pinning()
+    using lease = readable.lease('named part', { isForPin: true })
+    await using content = contentOf({ store: readable, online: needOnline() }, { root, lease, signal })
+    if (clusterPins(pinning)) await content.fetchDag(root, { signal })
 
-      try {
-        await this.pending.store(job)
-        await this.#rootTurns.run(cid, () => pinContent(pinning, root, { isOwn: true }, { tag, signal }))
-      } finally {
-        this.pending.takeOver(job)
-      }
+    const cid = root.toV1().toString()
+    const job = { name, previous: [cid], request: undefined, isOffloaded: false, isByKey, skipsTrash: false }
+    // No write expects this version, so the request is obsolete from the start.
+    const tag = newNameTag(name, 'part', random)
+
+    try {
+      await this.pending.store(job)
+      await pinContent(pinning, root, { isOwn: true }, { tag, signal })
+    } finally {
+      this.pending.takeOver(job)
     }
+  }
+
+  /** Outside a cluster: pins what a name's `ROOT/path` leads to, and keeps the directories above it without their files. */
+  async #keepPath(write: NameWrite, ref: Ref, options: Abortable): Promise<void> {
+    const { store, readable } = this.#deps
+    const target = await resolveWithParents(readable, ref, options).catch(missingPath)
+    if (!target) return
+
+    // A release finds the name only through the path, so it must not come in between.
+    await this.#rootTurns.run(target.cid.toV1().toString(), async () => {
+      if (!store.pins.get(target.cid)?.recursive) await this.#pinPart(write, target.cid, options)
+      await keepParents(this.#deps.pinning(), target, options)
+    })
   }
 
   /** Outside a cluster: removes the write's roots that are kept only for names, unless a name points to them. */
   async #releaseRoots(write: NameWrite, options: Abortable): Promise<Obstacle | undefined> {
     const { name, previous, request, skipsTrash } = write
     const { store } = this.#deps
-    const { names } = requireRecords(this.#deps.needOnline().components)
+    const { components } = this.#deps.needOnline()
+    const { names } = requireRecords(components)
+    // A home directory that also has a cluster's content serves no paths, so there a name needs its whole root.
+    const mayKeepPaths = name === fileTreeName && components.servedContent.kind === 'pins'
 
     const release = async (cid: CID): Promise<Obstacle | undefined> => {
       if (!store.pins.get(cid)?.isForNames) return undefined
@@ -354,14 +375,22 @@ export class NamedPins {
       // This read also completes a write that a crash has interrupted.
       const current = await names.current(name, options)
       const isReplaced = current.value !== null || current.conflicts.length > 0
-      // The next write of that name releases the root.
-      for await (const _name of names.pointingAt(cid, options)) return undefined
+      if (targetsOf(current).some((target) => target.equals(cid.toV1()))) return undefined
+
+      const named = await nameInTheWay(this.#deps, cid, options)
+      const paths = named !== undefined && mayKeepPaths ? await pathsNamedIn(components, cid, options) : undefined
+      if (named !== undefined && !paths) {
+        // The next write of that name releases the root.
+        for await (const _name of names.pointingAt(cid, options)) return undefined
+        return named
+      }
 
       const successor = targetsOf(current).find((target) => store.pins.get(target)?.recursive)
       const replacing = { ...options, old: cid, successor, keepPart: this.#keeperOfParts(write, options) }
-      const obstacle =
-        (await nameInTheWay(this.#deps, cid, options)) ?? (await namedPartInTheWay(this.#deps, replacing))
+      const obstacle = await namedPartInTheWay(this.#deps, replacing)
       if (obstacle !== undefined) return obstacle
+
+      for (const ref of paths ?? []) await this.#keepPath(write, ref, options)
 
       // There is no trash here, so a tree that was replaced as a whole gets the grace period of its items.
       if (name === fileTreeName && !skipsTrash) await store.spareRemoved([cid], 0)
