@@ -263,11 +263,17 @@ export class Words {
 
   /** The folder with the longest name with which the word begins. */
   async #folderAtOrAbove(word: string, options: WordOptions): Promise<NamedFolder | undefined> {
+    const prefixes = prefixesOf(word)
+    const privateFolders = options.isByKey ? [] : this.#folders.private.all()
+    const secret = privateFolders.find(({ name }) => name !== undefined && prefixes.includes(name))
+
     const lookUp = async (name: string): Promise<NamedFolder | undefined> => {
-      const id = await this.folderIdOf(name, options)
+      // The other prefixes would show the members a private folder's name, or a part of it.
+      const offline = options.offline || (secret !== undefined && name !== secret.name)
+      const id = await this.folderIdOf(name, { ...options, offline })
       return id === undefined ? undefined : { name, id }
     }
-    return (await Promise.all(prefixesOf(word).map(lookUp))).find((folder) => folder !== undefined)
+    return (await Promise.all(prefixes.map(lookUp))).find((folder) => folder !== undefined)
   }
 
   /** Those whose names begin with `start`, and that are open here or have their record here. */
