@@ -22,7 +22,7 @@ export async function writeDirectory(
 
   // A run that is resumed would read all of its files twice.
   const isResumed = mirror.last?.root.equals(root) === true && !mirror.last.isDone
-  const skipsContent = options.overwrite || (isResumed && !options.exclusive)
+  const skipsContent = options.overwrite || remove || (isResumed && !options.exclusive)
   await requireNoClash({ reader, root }, path, { ...options, overwrite: skipsContent })
 
   await mirror.recordRun({ root, since: undefined, isDone: false })
