@@ -79,8 +79,10 @@ function ipnsMethods({
         }
 
         // This takes no folder, but must not choose the name for a word that is both.
-        const unixfsRoot = async (word: string) => void (await words()?.requireOneMeaning(word, { signal }))
-        const value = await publishable(ref, resolversOf(components, { unixfsRoot }), members.self, { signal })
+        const { folder: _folder, ...resolvers } = resolversOf(components)
+        const requireOneMeaning = async (word: string): Promise<void> =>
+          await words()?.requireOneMeaning(word, { signal })
+        const value = await publishable(ref, { ...resolvers, requireOneMeaning }, members.self, { signal })
         if (components.isAlone) await beforePublish(members.self, value, { signal })
         const { record, servers } = await ipns.publish(value, { lifetimeMs, ttlMs, signal })
         await shareOwnValue(components, { signal })
@@ -106,7 +108,8 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
       operations.run(options, (signal) => needNames().get(name, { ...definedOnly(options), signal })),
     set: (name, value, options = {}) =>
       operations.run(options, async (signal) => {
-        const { names, records, roots, isAlone } = requireRecords(needOnline())
+        const components = needOnline()
+        const { names } = requireRecords(components)
         await deps.words()?.requireFreeForName(name, { ...options, signal })
         if (options.pin) return await deps.setPinned(name, value, { ...definedOnly(options), signal })
 
@@ -122,7 +125,7 @@ function clusterNameMethods(deps: NamesDeps): Omit<PeerNames, IpnsMethod> {
         )
 
         // After the write: from then on, the pin cannot be removed without `force`.
-        return { ...written, ...(await noteOnValue({ names, records, roots, isAlone, clock }, value, { signal })) }
+        return { ...written, ...(await noteOnValue({ ...components, clock }, value, { signal })) }
       }),
     remove: (name, options = {}) =>
       operations.run(options, (signal) =>
