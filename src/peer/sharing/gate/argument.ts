@@ -71,7 +71,7 @@ export async function meaningOf(deps: ArgumentDeps, given: string, options: Argu
   const isSameRef = local.kind === 'ref' && local.ref === given.replace(/\/+$/, '').normalize('NFC')
   if (!isSameRef) return await chooseMeaning(deps, given, local, options)
 
-  if (local.folder !== undefined) await deps.folders()?.words.requireOneMeaning(local.folder, options)
+  if (local.folder !== undefined) await deps.folders()?.words.requireOneMeaning(local.ref, options)
   return local
 }
 
