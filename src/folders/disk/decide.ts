@@ -149,6 +149,12 @@ export function isShifted(beforeMs: number, afterMs: number): boolean {
   return Math.abs(shiftMs - steps * zones.stepMs) < fatSteps.coarsestMs
 }
 
+/** False for a file whose stat is not that of `item` as the puller writes it. */
+export function hasSizeAndTimeOf(item: Item, stat: FileStat, { timeStepMs }: Capabilities): boolean {
+  if (item.type !== 'file') return true
+  return stat.sizeBytes === item.sizeBytes && Math.abs(stat.mtimeMs - item.mtimeMs) < timeStepMs
+}
+
 /**
  * The attributes that could not be set on a received file. A disk without modes is reported once, not with each file.
  */

@@ -24,6 +24,7 @@ import type { Choice, DiskOptions, DiskStatus, FolderDisk, Item, Reverted } from
 import { Asides, revertedName } from './apply/asides.ts'
 import { Placer } from './apply/placer.ts'
 import { Puller } from './apply/puller.ts'
+import { recoverQueue } from './apply/queue-recovery.ts'
 import { hasSameBytes, isSameContent } from './decide.ts'
 import type { Root } from './fs/root.ts'
 import { Baseline } from './holds/baseline.ts'
@@ -51,6 +52,7 @@ export class Disk implements FolderDisk {
   readonly #deps: DiskParts
   readonly #index: FileIndex
   readonly #mode: DiskOptions['mode']
+  readonly #origins: Origins
   readonly #scanner: Scanner
   readonly #puller: Puller
   readonly #asides: Asides
@@ -115,9 +117,10 @@ export class Disk implements FolderDisk {
       this.#wakePuller()
     }
 
+    this.#origins = new Origins(parts)
     this.#scanner = new Scanner({
       ...parts,
-      origins: new Origins(parts),
+      origins: this.#origins,
       onDamaged,
       queued: () => this.#watchQueue.paths,
     })
@@ -455,8 +458,13 @@ export class Disk implements FolderDisk {
     await volumes.at(rootPath, rootStat)
     this.#noteRootFingerprint(rootStat.fingerprint)
 
-    // Then recover the files that were being set aside, which the scan would otherwise report as deleted.
-    if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
+    // Then recover the files that were being set aside or placed, which the scan would otherwise report as edits.
+    if (!this.#isRecovered) {
+      await turns.run(async () => {
+        await this.#asides.recover()
+        await recoverQueue({ ...this.#deps, origins: this.#origins }, { signal })
+      })
+    }
     this.#isRecovered = true
 
     await this.prepare({ signal })

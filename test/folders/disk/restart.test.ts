@@ -1,7 +1,8 @@
-// Which received files are read again after a restart.
+// What happens to received files after a restart.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from './world.ts'
+import { sleep } from '../../../src/base/clock.ts'
+import { root, World } from './world.ts'
 
 for (const [what, isClean, mounts, expected] of [
   ['a clean stop on the same mount', true, ['one', 'one'], 0],
@@ -27,3 +28,79 @@ for (const [what, isClean, mounts, expected] of [
     assert.equal(reads[1].callCount(), expected)
     await world.kill()
   })
+
+function changeAttributes({ state }, path, attributes) {
+  state.elsewhereDone(path, { ...state.live.get(path).item, ...attributes })
+}
+
+function rename({ state }, from, to) {
+  const moved = [...state.live].filter(([path]) => `${path}/`.startsWith(`${from}/`))
+  state.elsewhereDone(from, undefined)
+  for (const [path, { item }] of moved.sort()) state.elsewhereDone(to + path.slice(from.length), item)
+}
+
+const receivedChanges = {
+  'a save': (world) => world.saveElsewhere('d/e/file', 'second'),
+  'a new file in a new directory': (world) => world.saveElsewhere('d/new/file', 'second'),
+  'a new time': (world) => changeAttributes(world, 'd/e/file', { mtimeMs: 1_000 }),
+  "a directory's new mode": (world) => changeAttributes(world, 'd/e', { mode: 0o700 }),
+  'a rename': (world) => rename(world, 'd/e/file', 'd/renamed'),
+  'a rename over a file': (world) => rename(world, 'd/e/file', 'd/other'),
+  "a directory's rename": (world) => rename(world, 'd/e', 'd/renamed'),
+  'a deletion': (world) => world.state.elsewhereDone('d/e', undefined),
+  'a directory in place of a file': (world) => world.saveElsewhere('d/other/file', 'second'),
+  'a file in place of a directory': (world) => world.saveElsewhere('d/e', 'second'),
+}
+
+/** The first scan of the next process takes so long that received changes are applied meanwhile. */
+function slowDownListing(world) {
+  const open = world.files.process.bind(world.files)
+  world.files.process = (gate) => {
+    const files = open(gate)
+    return { ...files, list: (path) => sleep(world.clock, 1_500).then(() => files.list(path)) }
+  }
+}
+
+for (const [name, change] of Object.entries(receivedChanges))
+  test(`a kill at any step of applying ${name} makes no local edit of it`, async (t) => {
+    for (let writes = 0, isApplied = false; !isApplied; writes++) {
+      const world = await World.open()
+      for (const path of ['d/e/file', 'd/other']) world.save(path, path)
+      await world.clock.advance(1_000)
+      await world.start()
+      await world.clock.advance(1_000)
+
+      world.writesLeft = writes
+      await change(world)
+      await world.clock.advance(1_000)
+      isApplied = world.writesLeft >= 0
+      await world.kill()
+
+      world.state.elsewhereDone('d', undefined)
+      world.writesLeft = Number.POSITIVE_INFINITY
+      const edit = t.mock.method(world.state, 'edit').mock
+      slowDownListing(world)
+      await world.start()
+      await world.clock.advance(12_000)
+      await world.kill()
+
+      // The deletion of a version that has already ended changes nothing.
+      const edited = edit.calls.flatMap((call) => call.arguments[0]).filter(({ now }) => now)
+      assert.deepEqual([edited, world.files.namesIn(root)], [[], []], `after ${writes} writes`)
+    }
+  })
+
+test('a local file with the size and time of a queued one is still shared after a kill', async () => {
+  const world = await World.open()
+  await world.start()
+  await world.saveElsewhere('letter', 'theirs', { isAway: true, mtimeMs: 1_000 })
+  await world.clock.advance(1_000)
+  await world.kill()
+
+  world.save('letter', 'my own')
+  world.files.setAttributes(`${root}/letter`, { mtimeMs: 1_000 })
+  await world.start()
+  await world.clock.advance(5_000)
+  await world.kill()
+  assert.deepEqual([world.state.live.size, [...world.state.ended]], [2, []])
+})

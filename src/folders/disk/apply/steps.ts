@@ -11,7 +11,7 @@ import { useFallback } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
 import type { Item, Loss, Wanted } from '../../types.ts'
-import { hasSameBytes, isRacy, ownersMode, stepTo, unappliedOf } from '../decide.ts'
+import { hasSameBytes, hasSizeAndTimeOf, isRacy, ownersMode, stepTo, unappliedOf } from '../decide.ts'
 import { type Inspected, isInaccessible } from '../fs/inspected.ts'
 import { isDeep } from '../fs/path-checker.ts'
 import type { FileStat } from '../fs/user-files.ts'
@@ -163,10 +163,7 @@ export class Steps {
     const losses = [...unappliedOf(item, diskStat, volume), ...lost]
 
     // A program may already have changed the file. The mark makes the next scan read it to find out.
-    const isAsWritten =
-      item.type !== 'file' ||
-      (diskStat.sizeBytes === item.sizeBytes && Math.abs(diskStat.mtimeMs - item.mtimeMs) < volume.timeStepMs)
-    const isTrusted = isAsWritten && !isRacy(diskStat, volume, atMs)
+    const isTrusted = hasSizeAndTimeOf(item, diskStat, volume) && !isRacy(diskStat, volume, atMs)
     const stat = isTrusted ? diskStat : maybeWritten(diskStat)
 
     const entry = {
