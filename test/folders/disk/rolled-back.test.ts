@@ -78,13 +78,17 @@ for (const decision of ['accept', 'revert'])
     assert.deepEqual([world.onDisk, world.inState, heldIn(world)], [expected, expected, []])
   })
 
-test('a backup that is copied back with its times is held', async (context) => {
-  const { world, nodes } = await rolledBack(context, all)
+function copyBack(world, nodes) {
   const entries = [...nodes].filter(([path]) => path.startsWith(root))
   world.files.delete(root)
   for (const [path, { kind, bytes }] of entries)
     kind === 'folder' ? world.files.makeFolder(path) : world.files.put(path, bytes)
   for (const [path, { mtimeMs }] of entries) world.files.setAttributes(path, { mtimeMs })
+}
+
+test('a backup that is copied back with its times is held', async (context) => {
+  const { world, nodes } = await rolledBack(context, all)
+  copyBack(world, nodes)
   await start(world)
   assert.deepEqual(heldIn(world), ['added', 'd/deleted', 'd/edited'])
 })
@@ -155,6 +159,53 @@ for (const [name, call, place, act] of [
     await start(world)
     assert.deepEqual([interruption.isDone, heldIn(world), world.isInStep], [true, [], true])
   })
+
+test('a save beside a lost file, while its batch is being read, does not hide the rollback', async (context) => {
+  const { world } = await rolledBack(context, [(world) => world.save('d/lost', 'lost')])
+  world.save('fresh', 'fresh')
+  const interruption = interrupt(world, 'add', Boolean, () => world.save('d/later', 'later'))
+  await start(world)
+  assert.deepEqual([interruption.isDone, heldIn(world)], [true, ['d/lost']])
+})
+
+test('a save beside a directory that was copied back, while its batch is being read, does not hide the rollback', async (context) => {
+  const world = await started(context)
+  for (const path of ['same', 'd/e/file']) world.save(path, `old ${path}`)
+  await world.rest()
+  const { nodes } = world.files
+  world.save('d/e/file', 'newer')
+  await world.rest()
+  await world.kill()
+  copyBack(world, nodes)
+
+  const interruption = interrupt(world, 'addAll', Boolean, () => world.save('d/later', 'later'))
+  await start(world)
+  assert.deepEqual([interruption.isDone, heldIn(world)], [true, ['d/e/file']])
+})
+
+test('a kill between indexing swapped directories and their files is no rollback', async (context) => {
+  const world = await started(context)
+  for (const path of ['d/file', 'e/file']) world.save(path, `old ${path}`)
+  await world.rest()
+  world.save('d/file', 'newer')
+  await world.rest()
+  await world.kill()
+  world.files.exchange(`${root}/d`, `${root}/e`)
+  world.save('d/file', 'edited')
+
+  // The file changes while it is read, so the scan leaves it for later.
+  const interruption = interrupt(world, 'add', Boolean, () => world.save('d/file', 'newest'))
+  const { index } = world
+  const [directory, file] = [index.get('d'), index.get('d/file')]
+  await world.start()
+  for (let ms = 0; ms < 1_000 && index.get('d').stat.fingerprint === directory.stat.fingerprint; ms++)
+    await world.clock.advance(1)
+  await world.kill()
+  assert.deepEqual([interruption.isDone, index.get('d/file').tag], [true, file.tag])
+
+  await start(world)
+  assert.deepEqual([heldIn(world), world.isInStep], [[], true])
+})
 
 test('an edit of a received file before a busy program has indexed it is no rollback after a kill', async (context) => {
   const world = await started(context)

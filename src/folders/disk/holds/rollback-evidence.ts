@@ -2,11 +2,12 @@
 // the last known state of each path.
 import { chunksOf } from '../../../base/parallel.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
+import { folderLimits } from '../../limits.ts'
 import { withAncestors } from '../../map/moved-directories.ts'
 import { type Inspected, isInaccessible } from '../fs/inspected.ts'
 import { type Inspector, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
-import { type IndexEntry, parentOf } from '../index/file-index.ts'
+import { type IndexChange, type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { type DirectoryTimesDeps, hasReliableTimes } from './directory-times.ts'
 
@@ -62,9 +63,15 @@ export interface RollbackEvidenceDeps extends Pick<DirectoryTimesDeps, 'files' |
 interface OriginalRoot {
   /** When its examination began. */
   atMs: number
-  /** Indexed names that it lacked before `stat` was taken. */
-  missing: ReadonlySet<string>
+  /** What it had at indexed names just before `stat` was taken; undefined for a name that it lacked. */
+  fingerprints: ReadonlyMap<string, string | undefined>
   stat: FileStat
+}
+
+/** The directory that was found in place of an indexed one, and the modification time that its parent then had. */
+interface Replacement {
+  fingerprint: string
+  atMs: number
 }
 
 /**
@@ -74,49 +81,79 @@ interface OriginalRoot {
 export class RollbackEvidence {
   readonly #deps: RollbackEvidenceDeps
   #originalRoot: OriginalRoot | undefined
-  /** Replaced directories, with the modification times of their parents. */
-  readonly #replacedAtMs = new Map<string, number>()
+  /**
+   * The replaced directories whose files may still be indexed as those of the previous one. The index has the paths too,
+   * since a kill may come before those files are scanned. The value is undefined until the directory is examined.
+   */
+  readonly #replacements = new Map<string, Replacement | undefined>()
+  readonly #unsaved = new Set<string>()
 
   constructor(deps: RollbackEvidenceDeps) {
     this.#deps = deps
+    for (const path of deps.index.replacedDirectories()) this.#replacements.set(path, undefined)
   }
 
   /** Call it before potluck writes to the top directory, which changes its times. */
   async rememberRoot({ fingerprint, mtimeMs }: FileStat): Promise<void> {
     const { files, index, root, clock } = this.#deps
     if (this.#originalRoot?.stat.fingerprint === fingerprint) return
+    for (const path of this.#replacements.keys()) this.#replacements.set(path, undefined)
 
-    // Watching starts only afterwards, so skip the files whose absence could be no evidence.
+    // Watching starts only afterwards, so skip the files for which the directory's time could be no evidence.
     const atMs = clock.nowMs()
     const telling = index.in('').filter((entry) => entry.item.type === 'folder' || indexedAtMs(entry) > mtimeMs)
-    const missing = new Set<string>()
+    const fingerprints = new Map<string, string | undefined>()
     for (const entries of chunksOf(telling, statsAtOnce)) {
       const stats = await files.statAll(entries.map(({ path }) => root.at(path)))
-      for (const [at, { path }] of entries.entries()) if (!stats[at]) missing.add(path)
+      for (const [at, { path }] of entries.entries()) {
+        const stat = stats[at]
+        if (!(stat instanceof Error)) fingerprints.set(path, stat?.fingerprint)
+      }
     }
 
-    this.#originalRoot = { atMs, missing, stat: await root.require() }
+    this.#originalRoot = { atMs, fingerprints, stat: await root.require() }
   }
 
-  clear(): void {
+  forgetRoot(): void {
     this.#originalRoot = undefined
-    this.#replacedAtMs.clear()
   }
 
   /**
    * Notes a directory that is not the indexed one any more, for `wasReplacedByUser`. One that was noted before may have
    * been moved back since, while the index has the files of the other.
    */
-  noteIfReplaced({ path, entry, diskStat, parent }: Inspected): void {
+  noteIfReplaced(inspected: Inspected): void {
+    const { path, entry, diskStat, parent } = inspected
     if (diskStat?.kind !== 'folder' || !entry || !parent) return
-    if (entry.stat.fingerprint === diskStat.fingerprint && !this.#replacedAtMs.has(path)) return
 
-    const originalTop = parentOf(path) === '' ? this.#originalRootFor(diskStat) : undefined
-    this.#replacedAtMs.set(path, (originalTop ?? parent).mtimeMs)
+    const { fingerprint } = diskStat
+    if (entry.stat.fingerprint !== fingerprint) this.#unsaved.add(path)
+    else if (!this.#replacements.has(path)) return
+
+    // Keep the first time, because the parent's later changes say nothing about this directory.
+    const noted = this.#replacements.get(path)
+    if (noted?.fingerprint === fingerprint) return
+
+    const originalTop = noted ? undefined : this.#originalRootWith(path, fingerprint)
+    this.#replacements.set(path, { fingerprint, atMs: (originalTop?.stat ?? parent).mtimeMs })
+  }
+
+  /** The index changes for the replacements that were noted since the last call. */
+  takeChanges(): IndexChange[] {
+    const paths = [...this.#unsaved]
+    this.#unsaved.clear()
+    return paths.map((path) => ({ replaced: path, isPending: true }))
+  }
+
+  async forgetReplacements(): Promise<void> {
+    for (const paths of chunksOf([...this.#replacements.keys()], folderLimits.editsAtOnce))
+      await this.#deps.index.write(paths.map((path) => ({ replaced: path, isPending: false })))
+    this.#replacements.clear()
+    this.#unsaved.clear()
   }
 
   /**
-   * Examines the directories above paths that were inspected earlier, and notes the replaced ones. Returns the stats of
+   * Examines the directories above paths that have just been inspected, and notes the replaced ones. Returns the stats of
    * those that exist, by path.
    */
   async examineAbove(paths: readonly Inspected[]): Promise<Map<string, FileStat>> {
@@ -138,29 +175,21 @@ export class RollbackEvidence {
    * The stat of the nearest of `directories` above a path. If that is the top directory, its stat from before potluck
    * wrote to it is preferred, because those writes have changed its times.
    */
-  statAbove({ path, diskStat }: Inspected, directories: ReadonlyMap<string, FileStat>): FileStat | undefined {
-    const [topLevelName = '', ...below] = path.split('/')
-
-    const originalTop = diskStat && below.length === 0 ? this.#originalRootFor(diskStat) : undefined
-    if (originalTop) return originalTop
-
-    // Use the top directory's original times for a missing path only if its name was already missing then.
-    if (!diskStat && this.#originalRoot?.missing.has(topLevelName)) return this.#originalRoot.stat
+  statAbove({ path, entry, diskStat }: Inspected, directories: ReadonlyMap<string, FileStat>): FileStat | undefined {
+    // A missing path counts if its top-level name was already missing. An entry that is newer than that stat never does.
+    const [topLevelName = ''] = path.split('/')
+    const originalTop = this.#originalRootWith(diskStat ? path : topLevelName, diskStat?.fingerprint)
+    if (originalTop && indexedAtMs(entry) <= originalTop.atMs) return originalTop.stat
 
     let above = parentOf(path)
     while (above !== '' && !directories.has(above)) above = parentOf(above)
     return directories.get(above)
   }
 
-  /** The top directory's original stat, unless this entry of it may have been put there later. */
-  #originalRootFor(diskStat: FileStat): FileStat | undefined {
-    if (!this.#originalRoot) return undefined
-
-    const { atMs, stat } = this.#originalRoot
-    const changedMs = diskStat.directoryChangedMs ?? diskStat.changedMs
-    const isNewerThanRoot = changedMs > (stat.directoryChangedMs ?? 0)
-    const hasChangedSince = isNewerThanRoot && changedMs + diskLimits.timesApartMs >= atMs
-    return hasChangedSince ? undefined : stat
+  /** The top directory before potluck wrote to it, if it then had the same entry at this path. */
+  #originalRootWith(path: string, fingerprint: string | undefined): OriginalRoot | undefined {
+    const fingerprints = this.#originalRoot?.fingerprints
+    return fingerprints?.has(path) && fingerprints.get(path) === fingerprint ? this.#originalRoot : undefined
   }
 
   /**
@@ -169,7 +198,7 @@ export class RollbackEvidence {
    */
   wasReplacedByUser(path: string, sinceMs: number): boolean {
     for (let above = parentOf(path); above !== ''; above = parentOf(above)) {
-      const replacedAtMs = this.#replacedAtMs.get(above) ?? 0
+      const replacedAtMs = this.#replacements.get(above)?.atMs ?? 0
       if (replacedAtMs + diskLimits.timesApartMs >= sinceMs) return true
     }
     return false

@@ -6,8 +6,8 @@
 // The index has the last known state of each path. A held file is neither shared nor overwritten until the user
 // decides.
 //
-// A full scan calls `beginScan`, then `screen` for each batch of paths, and `endScan`. The first evidence sets
-// `#lostUntilMs`. From then until the scan ends, `screen` holds every difference that the rollback explains.
+// A full scan calls `beginScan`, then `examine` and `screen` for each batch of paths, and `endScan`. The first evidence
+// sets `#lostUntilMs`. From then until the scan ends, `screen` holds every difference that the rollback explains.
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import type { Log } from '../../../base/log.ts'
@@ -39,6 +39,8 @@ export class RollbackDetector {
    * earlier run, whose scan may have been interrupted.
    */
   #isNewRollback = false
+  /** The stats of the directories above the current batch, by path. */
+  #directories: ReadonlyMap<string, FileStat> = new Map()
 
   constructor(deps: RollbackDetectorDeps) {
     this.#deps = deps
@@ -75,7 +77,25 @@ export class RollbackDetector {
     this.#isScanning = false
     this.#isNewRollback = false
     this.#lostUntilMs = undefined
-    this.#evidence.clear()
+    this.#evidence.forgetRoot()
+  }
+
+  /** Call it when no change that was noticed is still to be indexed. */
+  settle(): Promise<void> {
+    return this.#evidence.forgetReplacements()
+  }
+
+  /**
+   * Takes the times of the directories above a batch. Call it right after the batch's paths are inspected: reading them
+   * may take minutes, and any change in a directory meanwhile would erase its evidence.
+   */
+  async examine(changed: readonly Inspected[]): Promise<void> {
+    const telling = this.#isScanning ? changed.filter((inspected) => this.#mayBeEvidence(inspected)) : []
+    this.#directories = telling.length > 0 ? await this.#evidence.examineAbove(telling) : new Map()
+  }
+
+  #mayBeEvidence({ path, entry }: Inspected): boolean {
+    return indexedAtMs(entry) !== 0 && !this.#deps.held.has(path)
   }
 
   /** Records the ctimes of directories after remote deletions, since a rollback may come before the next scan. */
@@ -96,11 +116,13 @@ export class RollbackDetector {
       const parents = deleted.map(({ path, parent, volume }) => ({ path: parentOf(path), stat: parent, volume }))
       changes.push(...(await this.#directoryTimes.changesFor(parents)))
     }
+
+    for (const { inspected } of read) this.#evidence.noteIfReplaced(inspected)
+    changes.push(...this.#evidence.takeChanges())
     if (!this.#isScanning) return edited
 
     // Look for evidence in this batch. An earlier batch may already have found some.
-    for (const { inspected } of read) this.#evidence.noteIfReplaced(inspected)
-    await this.#lookForRollback(edited)
+    this.#lookForRollback(edited)
 
     return this.#holdRolledBack(edited, changes)
   }
@@ -149,19 +171,15 @@ export class RollbackDetector {
     return edited
   }
 
-  async #lookForRollback(edited: readonly Read[]): Promise<void> {
-    const { clock, held, log } = this.#deps
-    const indexed = edited
-      .map(({ inspected }) => inspected)
-      .filter(({ path, entry }) => indexedAtMs(entry) && !held.has(path))
-    if (indexed.length === 0) return
+  #lookForRollback(edited: readonly Read[]): void {
+    const { clock, log } = this.#deps
+    for (const { inspected } of edited) {
+      if (!this.#mayBeEvidence(inspected)) continue
 
-    const directories = await this.#evidence.examineAbove(indexed)
-    for (const inspected of indexed) {
       const changedMs = indexedAtMs(inspected.entry)
       if (this.#evidence.wasReplacedByUser(inspected.path, changedMs)) continue
 
-      const ancestorStat = this.#evidence.statAbove(inspected, directories)
+      const ancestorStat = this.#evidence.statAbove(inspected, this.#directories)
       if (!isOlderThanIndex(inspected, ancestorStat, clock.nowMs())) continue
 
       if (!this.#isNewRollback) log.info(describeEvidence(inspected, ancestorStat!))

@@ -32,6 +32,7 @@ import {
   type RehashProgress,
   type RootIdentity,
   rehashRows,
+  replacedRows,
   rootIdentityRows,
   ruleFilesRows,
   rulesRows,
@@ -71,6 +72,8 @@ export type IndexChange =
   | { rehash: FileIndex['rehash'] }
   | { lastWrite: FileIndex['lastWrite'] }
   | { directoryTimes: readonly DirectoryTime[] }
+  /** Records that another directory has taken this path, or removes that record. */
+  | { replaced: string; isPending: boolean }
   /** Records the inode of the iCloud stub for this path, or removes that record. */
   | { evicted: string; inode: FileId | undefined }
   | { latestStubMs: number }
@@ -191,6 +194,11 @@ export class FileIndex {
   /** Ignored entries that still have to be moved on this disk, because another machine has moved their directory. */
   *followers(): Generator<PendingFollower> {
     for (const value of this.#valuesUnder('marks/follower/')) yield followerRows.decode(value)
+  }
+
+  /** The paths that another directory has taken, until its files are indexed too. */
+  *replacedDirectories(): Generator<string> {
+    for (const value of this.#valuesUnder('marks/replaced/')) yield replacedRows.decode(value).path
   }
 
   *asides(): Generator<Aside> {
@@ -440,6 +448,10 @@ function operationsOf(keys: RowKeys, change: IndexChange): TableOperation[] {
     const { unlocked: path, mode } = change
     const value = mode === undefined ? undefined : unlockedRows.encode({ path, mode })
     return putOrDelete(keys, `unlocked/${hashOf(path)}`, value)
+  }
+  if ('replaced' in change) {
+    const { replaced: path, isPending } = change
+    return putOrDelete(keys, `marks/replaced/${hashOf(path)}`, isPending ? replacedRows.encode({ path }) : undefined)
   }
   if ('evicted' in change) {
     const { evicted: path, inode } = change

@@ -132,6 +132,9 @@ const directoryTime = row('directory', { path, fingerprint, changedMs: numberAsT
 export type DirectoryTime = TypeOf<typeof directoryTime>
 export const directoryTimesRows = codecOf(list('list of directories', directoryTime, unlimited))
 
+/** A directory that has taken the place of an indexed one, whose files may not be indexed yet. */
+export const replacedRows = codecOf(row('row', { path }))
+
 /** The last recorded identity of the folder's root directory. */
 const rootIdentity = row('row', { device: numberAsText, fingerprint })
 export type RootIdentity = TypeOf<typeof rootIdentity>
