@@ -8,9 +8,9 @@ import { assertFound } from './seeds.ts'
 const run = (seed, bug?) => runBusy({ seed, peers: 2, steps: 60, bug })
 
 const bugs = [
-  { bug: 'indexes-later', seed: 3, finding: /conflict of p1/ },
-  { bug: 'trusts-early-stats', seed: 18, finding: /as suspect/ },
-  { bug: 'trusts-early-directories', seed: 1, finding: /as rolledBack/ },
+  { bug: 'indexes-later', seed: 10, finding: /conflict of p1/ },
+  { bug: 'trusts-early-stats', seed: 26, finding: /as suspect/ },
+  { bug: 'trusts-early-directories', seed: 4, finding: /as rolledBack/ },
 ]
 
 for (const { bug, seed, finding } of bugs) {
@@ -26,3 +26,8 @@ for (const { bug, seed, finding } of bugs) {
     assert.equal(result.findings.length, 0, peerStoryOf(result).join('\n'))
   })
 }
+
+test('a receiver that is killed between a change and its commit makes no edit', async () => {
+  const result = await run(7)
+  assert.equal(result.findings.length, 0, peerStoryOf(result).join('\n'))
+})

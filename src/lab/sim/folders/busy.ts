@@ -1,9 +1,10 @@
-// `sim busy`: one user saves, renames and deletes files on a machine that is starved of time, and whose program is
-// killed now and then. So edits fall between the steps of a scan, and kills between its commits. A second machine only
-// receives. With one writer, no conflict and no hold can be right.
+// `sim busy`: one user saves, renames and deletes files, and a second machine only receives. One of the two is starved
+// of time, and its program is killed now and then. So edits fall between the steps of a scan, and kills between a
+// change and its commit. With one writer, no conflict and no hold can be right.
 
 import { sleep } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
+import { isTemporary } from '../../../content/files/write/temporary.ts'
 import { Judged } from '../judged.ts'
 import { PeerHistory } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
@@ -47,7 +48,9 @@ export async function runBusy({
   await time.run(5_000)
   await engines.start(reader, { joins: writer })
 
-  const starved = new Starved(engines, writer, fork(random))
+  const victim = pick(random, [writer, reader])
+  const disturb = victim === writer ? disturbWriter : disturbReader
+  const starved = new Starved(engines, victim, fork(random))
   let written = writer.disk.tree
   for (let step = 0; step < steps && judged.findings.length === 0; step++) {
     const examined = random.unit() < 0.5 ? await starved.untilExamining() : undefined
@@ -61,7 +64,7 @@ export async function runBusy({
   }
 
   starved.end()
-  if (!writer.folder) await engines.start(writer)
+  if (!victim.folder) await engines.start(victim)
   await settle(engines)
   for (const machine of engines.machines) judge(machine, written, judged)
 
@@ -123,6 +126,17 @@ class Starved {
     await this.#until<void>((resolve) => this.#machine.folder?.state.onChange(resolve))
   }
 
+  /** Lets time pass until the program has made one of its next few changes to the user's files. */
+  async untilWritten(): Promise<void> {
+    const { watchers } = this.#machine.disk.files
+    let skipped = Math.floor(this.#random.unit() * 4)
+    await this.#until<void>((resolve) => {
+      watchers.add((path) => {
+        if (!isTemporary(path) && skipped-- === 0) resolve()
+      })
+    })
+  }
+
   end(): void {
     this.#machine.disk.lag = undefined
     this.#machine.peer.disk.faults.slowness = 1
@@ -142,6 +156,10 @@ function edit(disk: UserDisk, random: Random, path: string, text: string): strin
   const to = pick(random, paths)
   const options = { isPrivate: false }
 
+  if (roll < 0.1) {
+    const bytes = disk.bytesAt(`${disk.root}/${path}`)
+    return bytes !== undefined && disk.write(path, Buffer.from(bytes).toString(), options) && `saves ${path} unchanged`
+  }
   if (roll < 0.5) return disk.write(path, text, options) && `writes '${text}' to ${path}`
   if (roll < 0.8) return disk.rename(path, to) && `renames ${path} to ${to}`
   if (roll < 0.88) return disk.remove(path) && `deletes ${path}`
@@ -157,7 +175,7 @@ function edit(disk: UserDisk, random: Random, path: string, text: string): strin
 }
 
 /** Starts the writer's program if it is stopped. Otherwise kills it, or has the other machine merge its state. */
-async function disturb(engines: Engines, starved: Starved, random: Random, history: PeerHistory): Promise<void> {
+async function disturbWriter(engines: Engines, starved: Starved, random: Random, history: PeerHistory): Promise<void> {
   const [writer, reader] = engines.machines as [EngineMachine, EngineMachine]
   const { name } = writer.peer
 
@@ -171,6 +189,24 @@ async function disturb(engines: Engines, starved: Starved, random: Random, histo
   } else {
     await engines.merge(reader, writer)
   }
+}
+
+/** Gives the reader the writer's state, at its start if it is stopped. Otherwise it may be killed while it applies it. */
+async function disturbReader(engines: Engines, starved: Starved, random: Random, history: PeerHistory): Promise<void> {
+  const [writer, reader] = engines.machines as [EngineMachine, EngineMachine]
+  const { name } = reader.peer
+
+  if (!reader.folder) {
+    history.event(`${name} starts`)
+    return await engines.start(reader, { joins: writer })
+  }
+
+  await engines.merge(reader, writer)
+  if (random.unit() >= 2 * killChance) return
+
+  await starved.untilWritten()
+  history.event(`${name} is killed`)
+  engines.cluster.crash(reader.peer, { power: false })
 }
 
 /** Lets time pass until the machines have had the same state for a round. */
