@@ -7,6 +7,7 @@ import type { Slots } from '../../../base/slots.ts'
 import { FingerprintSet, seededHash } from '../../../content/store/mark-sets.ts'
 import { Block, CoreError, digestOf, impliedBytes, inlineBytes, isPrivateBlock } from '../../../core/block.ts'
 import type { BlockWriter, LinksOf } from '../../../core/ports.ts'
+import { claimedDagBytes } from '../../../network/exchange/claimed-sizes.ts'
 import { NodeError } from '../../home/errors.ts'
 import { isRefusal, type KuboClient } from './client.ts'
 import { importLimits } from './limits.ts'
@@ -97,6 +98,10 @@ export class DagReader implements Disposable {
     })
     const block = Block.verify(cid, bytes)
     this.#deps.onBlock(block)
+
+    // The first block is the pin's root.
+    const dagBytes = this.blocks === 0 ? claimedDagBytes(block) : undefined
+    if (dagBytes) this.#writer.expect?.(() => dagBytes - this.sizeBytes)
 
     await this.put(block)
     return block
