@@ -16,6 +16,7 @@ import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasAllListed } from '../../content/pins/pool.ts'
 import type { PassedTime } from '../../content/pins/retention.ts'
+import type { PendingWrites } from '../../content/store/pending-writes.ts'
 import { Block, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -71,6 +72,8 @@ export const stageAnswers = message(
 
 export interface StagingDeps extends RegisterDeps {
   store: BlockStore & Pick<HeldBytes, 'heldBytes'> & { readonly pins: NamedRoots }
+  /** Tells other writers of the room that a fetch is about to take. */
+  pending: Pick<PendingWrites, 'add'>
   fetcher: Fetcher
   membership: Membership
   /** How many more bytes of a folder this machine can store. */
@@ -155,7 +158,7 @@ export class Staging extends WakeableWorker implements Disposable {
     from: PeerId,
     { signal, writer }: Abortable & Pick<RootsChange, 'writer'>,
   ): Promise<string | undefined> {
-    const { store, fetcher, membership } = this.#deps
+    const { store, pending, fetcher, membership } = this.#deps
     const { manifests, contentBytes } = stageRequest
 
     const freeBytes = contentBytes > 0 ? await this.#room.freeBytesFor(stageRequest) : 0
@@ -170,6 +173,7 @@ export class Staging extends WakeableWorker implements Disposable {
         const isStaged = await this.#stageFromSentBlocks(stageRequest, lease, { signal })
         if (isStaged) return undefined
 
+        using _ = pending.add('replica', contentBytes)
         const hints = [{ peer: from, addresses: membership.member(from)?.addresses ?? [] }]
         await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
         await session.fetchAll(manifests, { copiesReferences: true, signal })

@@ -22,9 +22,8 @@ export interface StoreRoom {
   make(neededBytes: number): Promise<boolean>
 }
 
-interface HeadroomDeps extends Pick<Headroom, 'space' | 'collect'> {
+interface HeadroomDeps extends Pick<Headroom, 'space' | 'collect' | 'claims'> {
   store: Pick<Store, 'room'>
-  claims: RoomClaims
   log: Log
 }
 
@@ -43,12 +42,15 @@ export class Headroom {
   readonly space: () => Promise<DiskSpace>
   /** Schedules a garbage collection. */
   readonly collect: () => void
+  /** For content that is not in a folder yet, and whose refusal leaves none waiting. */
+  readonly claims: RoomClaims
   readonly #deps: HeadroomDeps
 
   constructor(deps: HeadroomDeps) {
     this.#deps = deps
     this.collect = deps.collect
     this.space = deps.space
+    this.claims = deps.claims
     this.refusals = new Listeners(deps.log, 'the space for folders')
   }
 

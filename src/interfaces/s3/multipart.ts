@@ -113,9 +113,9 @@ async function storePart(
   pieces: DigestedContent,
   expectedBytes: number,
 ): Promise<UploadPart> {
-  await uploads.requireRoom(expectedBytes)
+  using _ = await uploads.claimRoom(bucket.folder, expectedBytes)
   await using content = await served.ingest(bucket.folder, pieces, { signal })
-  // Check the space again: the size may have been unknown, and other parts arrive concurrently.
+  // Check the space again: the size may have been unknown.
   await uploads.requireRoom(0)
 
   const part = { number, cid: content.cid, sizeBytes: content.sizeBytes, note: partNotes.encode(pieces) }

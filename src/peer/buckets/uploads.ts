@@ -9,6 +9,7 @@ import { TurnsByKey } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { Store } from '../../content/store/open.ts'
 import { sha256Text } from '../../core/block.ts'
+import { isShortage } from '../../core/claims.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { TransactionalTable } from '../../core/ports.ts'
 import { type DiskSpace, fitsBesideReserve } from '../../core/reserves.ts'
@@ -160,8 +161,15 @@ export class Uploads implements Worker {
 
   /** Throws UPLOADS_FULL unless the disk can take `sizeBytes` more bytes of parts. */
   async requireRoom(sizeBytes: number): Promise<void> {
-    if (!fitsBesideReserve(await this.#deps.space(sizeBytes), sizeBytes))
-      throw new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
+    if (!fitsBesideReserve(await this.#deps.space(sizeBytes), sizeBytes)) throw diskFull()
+  }
+
+  /** Like `requireRoom`, and reserves the room until the result is disposed of, since parts arrive concurrently. */
+  async claimRoom({ headroom }: OpenFolder, sizeBytes: number): Promise<Disposable | undefined> {
+    await this.requireRoom(sizeBytes)
+    const answer = await headroom?.claims.claim('own', { exactBytes: () => sizeBytes })
+    if (answer && isShortage(answer)) throw diskFull()
+    return answer
   }
 
   /**
@@ -266,6 +274,9 @@ export class Uploads implements Worker {
     return [...this.#table.range({ from: `${directory}/`, to: `${directory}0` })]
   }
 }
+
+const diskFull = (): NodeError =>
+  new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
 
 export const unknownUpload = (): NodeError =>
   new NodeError(

@@ -51,6 +51,7 @@ export async function openObjects(
     new Staging({
       ...common,
       store,
+      pending: store.room.pending,
       onReleased,
       fetcher: exchange,
       freeBytes: (id) => (keepsWholeFolder(id) ? deps.diskFreeBytes() : pins.freeBytes()),

@@ -11,6 +11,7 @@ import { sourceAt } from '../../../src/cli/source.ts'
 import { carOf } from '../../../src/content/files/read/car.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
+import { PinCopier } from '../../../src/peer/kubo/import/copy-pin.ts'
 import { serve } from '../../interfaces/kubo/client.ts'
 import { bytesOf, Cluster, digest, Machine, MiB } from '../../twins/cluster.ts'
 import { needsRoot, withSmallDisk } from '../../twins/small-disk.ts'
@@ -77,6 +78,18 @@ const ownWriters = {
     await peer.join((await stranger.peer.invite()).line)
     await assert.rejects(peer.pinAdd(cid), full)
   },
+  'import from Kubo': async ({ peer }) => {
+    const { cid } = await stranger.peer.add(hugeFile, { pin: false })
+    const kubo = { block: async (each) => (await stranger.peer.rpc.deps.store.get(each)).lasting().bytes }
+    const copier = new PinCopier({ ...peer.rpc.deps, kubo, onBlock() {} })
+    await assert.rejects(copier.copy({ cid }, { publishes: false, signal: new AbortController().signal }), full)
+  },
+  'a part of an upload that fits only without another': async ({ peer }) => {
+    await peer.folders.create('bucket', { yes: true })
+    const folder = await peer.rpc.deps.needOnline().folders.attach('bucket')
+    using _first = await peer.uploads.claimRoom(folder, 60 * MiB)
+    await assert.rejects(peer.uploads.claimRoom(folder, 60 * MiB), { code: 'UPLOADS_FULL' })
+  },
   "a bucket's object": async ({ peer }) => {
     await peer.folders.create('bucket', { yes: true })
     const folder = await peer.rpc.deps.needOnline().folders.attach('bucket')
@@ -99,12 +112,12 @@ const sources = {
   'folder put through HTTP': ['ground/folders/files.ts'],
   "Kubo's add": ['kubo/writes.ts'],
   "Kubo's files/write": ['kubo/files/writes.ts'],
+  'import from Kubo': ['kubo/import/copy-pin.ts'],
   "a bucket's object": ['buckets/ingest.ts'],
   'a followed ticket with large files': ['sharing/tickets/follow/stage.ts', 'sharing/tickets/guest/download.ts'],
   "a guest's upload of unknown size": ['sharing/links/receiving.ts'],
   'not tried: a followed name': ['public/follow/source.ts', 'sharing/tickets/follow/from-store.ts'],
   "not tried: the user's own, of unknown size": [
-    'kubo/import/copy-pin.ts',
     'operations/dag.ts',
     'operations/offloading.ts',
     'operations/unpinned-blocks.ts',

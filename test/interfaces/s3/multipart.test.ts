@@ -52,6 +52,14 @@ test('a completed upload has the CID that add gives its bytes, however they were
   assert.deepEqual((await openFolder()).store.pins.names('upload/'), [])
 })
 
+test('a part claims its room while it arrives', async (t) => {
+  const { pending } = (await openFolder()).store.room
+  const claims = t.mock.method(pending, 'add').mock
+  const { target } = await upload('/main/claimed', [bytesOf(100, 3)])
+  await machine.client.send('DELETE', target)
+  assert.deepEqual([claims.calls[0]?.arguments, pending.bytes], [['own', 100], 0])
+})
+
 test('parts survive a restart, garbage collection and a refused completion, also in a private folder', async () => {
   machine.write('private/file', 'file')
   await machine.peer.folders.share(machine.at('private'), { name: 'private', private: true })

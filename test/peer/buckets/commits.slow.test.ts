@@ -5,6 +5,7 @@ import { sleep } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { RecordsClient } from '../../../src/content/records/peers.ts'
 import { Catalog } from '../../../src/content/store/catalog.ts'
+import { PendingWrites } from '../../../src/content/store/pending-writes.ts'
 import { commitLimits, commitTimes } from '../../../src/folders/commits/limits.ts'
 import { manifestsIn } from '../../../src/folders/commits/register.ts'
 import { Staging } from '../../../src/folders/commits/staging.ts'
@@ -71,6 +72,19 @@ test('a staged manifest survives a clock jump, and is released once its time has
   assert.match(staging.status(), /keeps 1 manifest /)
   await cluster.time.run(commitTimes.uncommittedMs)
   assert.match(staging.status(), /keeps 0 manifests/)
+})
+
+test('a member counts the room for content that it fetches to stage', async (t) => {
+  using world = await open()
+  const claims = t.mock.method(PendingWrites.prototype, 'add').mock
+  const { keep } = Staging.prototype
+  let claimedBytes = 0
+  t.mock.method(Staging.prototype, 'keep', function (...given) {
+    claimedBytes = Math.max(claimedBytes, ...claims.calls.map(({ arguments: [, bytes] }) => bytes))
+    return keep.apply(this, given)
+  })
+  await world.call(world.buckets[0].put('large', 'x'.repeat(1_600_000)))
+  assert.ok(claimedBytes >= 1_600_000, `${claimedBytes} bytes`)
 })
 
 test('a write that follows another reports a lost majority as any other does', async () => {
