@@ -43,20 +43,7 @@ export function assembleSharing(
 
   const opening = linkReachabilityOf({ clock, random }, lifecycle)
 
-  const gate: SharingGate = new SharingGate({
-    home,
-    store,
-    environment,
-    reading,
-    folders: () => lifecycle.online?.folders,
-    profile: () => state.config().profile,
-    unsentLinks: () => pinning().unsentLinks,
-    cluster: () => (lifecycle.online?.components.members.standing === 'member' ? needOnline().components : undefined),
-    findUnpublished: (blocks, signal) => publishing.findUnpublished(blocks, signal),
-    linksOf,
-    clock,
-    random,
-  })
+  const gate: SharingGate = assembleGate(base, { reading, lifecycle, publishing: () => publishing })
 
   const tickets = new Tickets({
     home,
@@ -114,6 +101,29 @@ export function assembleSharing(
   const deny = assembleDeny(base, { reading, lifecycle, gate, nameFollows })
 
   return { opening, links, tickets, nameFollows, publishing, deny }
+}
+
+function assembleGate(
+  { ports, state }: PeerBase,
+  { reading, lifecycle, publishing }: Pick<SharingDeps, 'reading' | 'lifecycle'> & { publishing: () => Publishing },
+): SharingGate {
+  const { home, store, environment, linksOf, clock, random } = ports
+  const isMember = (): boolean => lifecycle.online?.components.members.standing === 'member'
+
+  return new SharingGate({
+    home,
+    store,
+    environment,
+    reading,
+    folders: () => lifecycle.online?.folders,
+    profile: () => state.config().profile,
+    unsentLinks: () => state.pinning().unsentLinks,
+    cluster: () => (isMember() ? state.needOnline().components : undefined),
+    findUnpublished: (blocks, signal) => publishing().findUnpublished(blocks, signal),
+    linksOf,
+    clock,
+    random,
+  })
 }
 
 function assembleDeny(
