@@ -1,6 +1,7 @@
 // Steps shared by the tests that run an earlier release and the present program as real processes.
 import assert from 'node:assert/strict'
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { dirname, join, relative, sep } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { RunningPeer } from '../twins/program.ts'
@@ -22,12 +23,15 @@ export async function writeTree(root: string, files: Record<string, string>): Pr
   }
 }
 
-/** The user's files below a directory, by path. */
+/**
+ * The user's files below a directory, by path. They are read synchronously, which takes half the CPU time, so
+ * `root` must not be a mount that a peer in this process serves.
+ */
 export async function readTree(root: string): Promise<Record<string, string>> {
   const files: Record<string, string> = {}
   for (const entry of await readdir(root, { recursive: true, withFileTypes: true })) {
     const path = relative(root, join(entry.parentPath, entry.name)).replaceAll(sep, '/')
-    if (entry.isFile() && !path.includes('.potluck')) files[path] = await readFile(join(root, path), 'utf8')
+    if (entry.isFile() && !path.includes('.potluck')) files[path] = readFileSync(join(root, path), 'utf8')
   }
   return files
 }
