@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { stateOfSources } from '../../src/cli/sources.js'
 import { until } from './until.ts'
 
 /** The release whose programs keep working, and whose members run in one cluster with the present program. */
@@ -113,4 +114,11 @@ async function bundleFirstRelease(source: string): Promise<void> {
   const options = { bundle: true, platform: 'node', format: 'esm', external: ['lmdb'], logLevel: 'error' } as const
   await build({ entryPoints: [main], outfile: join(source, 'dist/cli/main.js'), banner, ...options })
   await rm(main)
+
+  // With these two files, command-runner.ts can use the bundle like that of any later release.
+  const joined =
+    "import { main } from '../../dist/cli/main.js'\nexport const runJoined = () => ({ main, keepCompiled() {} })\n"
+  await writeFile(join(source, 'src/cli/joined.js'), joined)
+  await mkdir(join(source, 'dist/bundle'))
+  await writeFile(join(source, 'dist/bundle/made-from'), stateOfSources(source))
 }
