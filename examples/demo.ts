@@ -4,9 +4,9 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { createReadStream, readFileSync } from 'node:fs'
-import { lstat, mkdir, mkdtemp, readdir, readlink, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { createReadStream, readFileSync, rmSync } from 'node:fs'
+import { lstat, mkdir, mkdtemp, readdir, readlink, writeFile } from 'node:fs/promises'
+import { constants, tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as wait } from 'node:timers/promises'
@@ -18,7 +18,6 @@ import { formatSize, formatTime } from '../src/core/units.ts'
 import type { ApiFile } from '../src/peer/home/home.ts'
 import { type RemotePeer, remotePeer } from '../src/peer/http-client/remote-peer.ts'
 
-const run = promisify(execFile)
 const potluck = fileURLToPath(new URL('../src/cli/launch.js', import.meta.url))
 const names = ['anna', 'ben', 'carla', 'dan', 'eve']
 const zoneOf = (name: string) => (['anna', 'ben', 'carla'].includes(name) ? 'attic' : 'cellar')
@@ -48,6 +47,12 @@ interface DemoPeer {
 const folder = await mkdtemp(join(tmpdir(), 'potluck-demo-'))
 const running: ChildProcess[] = []
 const startedMs = performance.now()
+for (const signal of ['SIGINT', 'SIGTERM'] as const)
+  process.on(signal, () => {
+    cleanUp()
+    process.exit(128 + constants.signals[signal])
+  })
+
 try {
   await demo(process.argv.slice(2))
   console.log(`\nAll steps passed in ${formatTime(performance.now() - startedMs)}.`)
@@ -58,8 +63,13 @@ try {
   console.error(`\nThe demo failed: ${error instanceof Error ? error.message : error}`)
   process.exitCode = 1
 } finally {
+  cleanUp()
+}
+
+function cleanUp(): void {
   for (const child of running) child.kill('SIGKILL')
-  await rm(folder, { recursive: true, force: true })
+  // A killed peer may still finish a write.
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
 }
 
 async function demo(given: string[]): Promise<void> {
@@ -243,7 +253,7 @@ async function startCluster(): Promise<DemoPeer[]> {
   const [invited] = (await json(first, 'invite')) as [{ line: string }]
   const others = names.slice(1).map(async (name) => {
     const home = join(folder, name)
-    await run(process.execPath, [potluck, '--home', home, '--json', 'join', invited.line])
+    await run(home, 'join', invited.line)
     return await startPeer(name, home)
   })
   const peers = [first, ...(await Promise.all(others))]
@@ -293,17 +303,17 @@ function apiOf({ home }: DemoPeer): RemotePeer {
   return remotePeer(JSON.parse(readFileSync(join(home, 'api.json'), 'utf8')) as ApiFile)
 }
 
+/** Runs one command of the program and returns its output. */
+async function run(home: string, ...command: string[]): Promise<string> {
+  const ran = promisify(execFile)(process.execPath, [potluck, '--home', home, '--json', ...command])
+  // A command that outlived the cleanup would create its home directory again.
+  running.push(ran.child)
+  return (await ran).stdout
+}
+
 /** Runs one command of the program for a peer and returns its JSON lines. */
 async function json(peer: DemoPeer, ...command: string[]): Promise<unknown[]> {
-  const { stdout } = await run(process.execPath, [
-    potluck,
-    '--home',
-    peer.home,
-    '--json',
-    '--timeout',
-    `${Math.ceil(patienceMs / 1000)}s`,
-    ...command,
-  ])
+  const stdout = await run(peer.home, '--timeout', `${Math.ceil(patienceMs / 1000)}s`, ...command)
   return stdout
     .split('\n')
     .filter(Boolean)

@@ -5,6 +5,7 @@ import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -50,13 +51,12 @@ const expected: Record<string, { words: RegExp[] }> = {
   },
 }
 
-async function run(name: string, args: string[]): Promise<string> {
+function run(name: string, args: string[]) {
   // Node's cache of compiled code is no litter; it would lie in the same folder.
   const cache = process.env.NODE_COMPILE_CACHE ?? join(tmpdir(), 'node-compile-cache')
   const env = { ...process.env, TMPDIR: temporary, NODE_COMPILE_CACHE: cache }
   const options = { env, cwd: temporary, timeout: timeoutMs }
-  const { stdout } = await promisify(execFile)(process.execPath, [join(examples, name), ...args], options)
-  return stdout
+  return promisify(execFile)(process.execPath, [join(examples, name), ...args], options)
 }
 
 test('every example has its expected output listed here', async () => {
@@ -68,7 +68,7 @@ for (const [name, { words }] of Object.entries(expected))
   test(`examples/${name} does what it says, and cleans up`, { timeout: timeoutMs }, async () => {
     // `.ci/run` has already run the demo as the README says, and has checked that it cleans up.
     const saved = name === 'demo.ts' && process.env.POTLUCK_TEST_DEMO_OUTPUT
-    const said = saved ? await readFile(saved, 'utf8') : await run(name, [])
+    const said = saved ? await readFile(saved, 'utf8') : (await run(name, [])).stdout
     for (const each of words) assert.match(said, each)
     assert.deepEqual(await readdir(temporary), [])
   })
@@ -103,16 +103,29 @@ for (const path of ['README.md', 'docs/library-tutorial.md', 'docs/reference/lib
     await rm(folder, { recursive: true })
   })
 
-test('the demo accepts files as arguments, and names a missing one', { timeout: timeoutMs }, async () => {
+test('the demo accepts files as arguments, and cleans up after Ctrl-C', { timeout: timeoutMs }, async (t) => {
   const path = join(temporary, 'my own file')
   await writeFile(path, 'hello')
-  const said = await run('demo.ts', [path])
-  assert.match(said, /anna adds my own file/)
-  assert.match(said, /1 file is the same, byte for byte/)
+  t.after(() => rm(path))
+  const demo = run('demo.ts', [path])
+  // The steps from here on use a generated file, as in the run without arguments. Windows cannot send this signal.
+  const interrupts = process.platform !== 'win32'
+  createInterface({ input: demo.child.stdout }).on('line', (line) => {
+    if (interrupts && line.startsWith('anna removes the pins')) demo.child.kill('SIGINT')
+  })
+
+  const { code, stdout, stderr } = await demo.catch((error) => error)
+  assert.equal(code, interrupts ? 130 : undefined, stderr)
+  assert.match(stdout, /anna adds my own file/)
+  assert.match(stdout, /1 file is the same, byte for byte/)
+  assert.deepEqual(await readdir(temporary), ['my own file'])
+})
+
+test('the demo names a missing file', async () => {
   const failed = await run('demo.ts', [join(temporary, 'nothing here')]).catch((error) => error as Failed)
   assert.equal((failed as Failed).code, 1)
   assert.match((failed as Failed).stderr, /The demo failed: .*nothing here/s)
-  assert.deepEqual(await readdir(temporary), ['my own file'])
+  assert.deepEqual(await readdir(temporary), [])
 })
 
 interface Failed {
