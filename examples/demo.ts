@@ -322,8 +322,8 @@ async function json(peer: DemoPeer, ...command: string[]): Promise<unknown[]> {
 
 async function providersInDht(peer: DemoPeer, cid: string, wanted: Map<string, string>): Promise<string[]> {
   return await until('the DHT lists all providers', async () => {
-    const found = (await json(peer, 'find', cid).catch(() => [])) as { peerId: string; via: string }[]
-    const inDht = new Set(found.filter(({ via }) => via === 'dht').map(({ peerId }) => peerId))
+    const found = (await json(peer, 'find', cid, '--via', 'dht').catch(() => [])) as { peerId: string }[]
+    const inDht = new Set(found.map(({ peerId }) => peerId))
     const isAll = [...wanted.keys()].every((peerId) => inDht.has(peerId))
     return isAll && [...inDht].filter((peerId) => wanted.has(peerId))
   })
