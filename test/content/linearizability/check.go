@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -35,6 +36,25 @@ var register = porcupine.Model{
 	},
 }
 
+// Each write of unknown outcome doubles the search. One whose value nobody has read may never have happened, so a history
+// that is linearizable without those writes is linearizable with them. Only the whole history can be found illegal.
+func check(operations []porcupine.Operation) porcupine.CheckResult {
+	read := map[string]bool{}
+	for _, each := range operations {
+		if op := each.Input.(operation); op.Kind == "read" {
+			read[op.Value] = true
+		}
+	}
+	seen := slices.DeleteFunc(slices.Clone(operations), func(each porcupine.Operation) bool {
+		op := each.Input.(operation)
+		return op.Outcome == "unknown" && !read[op.Value]
+	})
+	if porcupine.CheckOperationsTimeout(register, seen, time.Minute) == porcupine.Ok {
+		return porcupine.Ok
+	}
+	return porcupine.CheckOperationsTimeout(register, operations, time.Minute)
+}
+
 func main() {
 	var history []operation
 	if err := json.NewDecoder(os.Stdin).Decode(&history); err != nil {
@@ -49,7 +69,7 @@ func main() {
 	}
 	verdicts := map[string]porcupine.CheckResult{}
 	for name, operations := range byName {
-		verdicts[name] = porcupine.CheckOperationsTimeout(register, operations, time.Minute)
+		verdicts[name] = check(operations)
 	}
 	if err := json.NewEncoder(os.Stdout).Encode(verdicts); err != nil {
 		log.Fatal(err)
