@@ -90,6 +90,38 @@ for (const [name, change] of Object.entries(receivedChanges))
     }
   })
 
+test('a kill between the new mode and the new time of a file makes no local edit of it', async (t) => {
+  const world = await World.open()
+  world.save('letter', 'text')
+  const open = world.files.process.bind(world.files)
+  const { mock: cut } = t.mock.method(world.files, 'process', (gate) => {
+    const files = open(gate)
+    const setAttributes = async (path, attributes) => {
+      if (!path.endsWith('/letter')) return await files.setAttributes(path, attributes)
+
+      await files.setAttributes(path, { mode: attributes.mode })
+      world.writesLeft = 0
+    }
+    return { ...files, setAttributes }
+  })
+  await world.clock.advance(1_000)
+  await world.start()
+  await world.clock.advance(1_000)
+
+  changeAttributes(world, 'letter', { mode: 0o700, mtimeMs: 1_000 })
+  await world.clock.advance(1_000)
+  assert.ok(world.writesLeft < 0)
+  await world.kill()
+  cut.restore()
+
+  world.state.elsewhereDone('letter', undefined)
+  world.writesLeft = Number.POSITIVE_INFINITY
+  await world.start()
+  await world.clock.advance(12_000)
+  await world.kill()
+  assert.deepEqual([world.state.live.size, world.files.namesIn(root)], [0, []])
+})
+
 test('a local file with the size and time of a queued one is still shared after a kill', async () => {
   const world = await World.open()
   await world.start()

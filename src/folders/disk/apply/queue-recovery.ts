@@ -69,6 +69,10 @@ async function entryIfApplied(
   // The placer replaces a directory only after its contents have left the index.
   if (!deps.index.in(path).next().done) return undefined
 
+  // A file gets its mode before its time. The puller does the rest.
+  const isHalfDone = item.type === 'file' && !hasSizeAndTimeOf(item, diskStat, volume)
+  if (entry && isHalfDone && hasGotModeOf(item, entry, diskStat)) return { ...entry, stat: maybeWritten(diskStat) }
+
   const losses = unappliedOf(item, diskStat, volume)
   if (losses.length > 0 || !hasSizeAndTimeOf(item, diskStat, volume)) return undefined
 
@@ -80,7 +84,7 @@ async function entryIfApplied(
   return { path, tag, item, stat: maybeWritten(diskStat), isMount, receivedAtMs }
 }
 
-function hasGotModeOf(item: Extract<Item, { type: 'folder' }>, { stat }: IndexEntry, diskStat: FileStat): boolean {
+function hasGotModeOf(item: Exclude<Item, { type: 'link' }>, { stat }: IndexEntry, diskStat: FileStat): boolean {
   return hasSameBytes(stat, diskStat) && diskStat.mode !== stat.mode && diskStat.mode === ownersMode(item)
 }
 
