@@ -51,7 +51,7 @@ export async function spareDisplaced(
 
 /**
  * Such a holder learns of no removal until it returns, so only the trash keeps its copy of what is removed now or later.
- * It is no holder of the later roots, so an absence puts one root there.
+ * It may still be asked for a copy of the later roots, but accepts none, so an absence puts one root there.
  */
 async function hasAbsentHolder(
   deps: RpcDeps,
@@ -64,8 +64,7 @@ async function hasAbsentHolder(
   if (!pins || absent.size === 0) return false
 
   try {
-    const [pin] = await pins.statuses([root], { signal })
-    return pin?.places.some(({ peerId }) => absent.has(peerId)) === true
+    return (await pins.recordedHolders(root, { signal })).some((peer) => absent.has(peer))
   } catch (error) {
     if (!isUnanswered(error)) throw error
     return true
