@@ -88,8 +88,9 @@ const Outdated = () => html`
   </main>
 `
 
-// Stop the browser from leaving the page to open a file that is dropped outside a drop target.
-for (const type of ['dragover', 'drop']) {
+// Stop the browser from leaving the page to open a file that is dropped outside a drop target. `dragenter` decides
+// about a drop that comes right after the element under the pointer has changed.
+for (const type of ['dragenter', 'dragover', 'drop']) {
   addEventListener(type, (event) => {
     if (event.dataTransfer.types.includes('Files')) event.preventDefault()
   })

@@ -110,10 +110,20 @@ test('directories keep their times, and empty ones arrive or are mentioned', {
     await page.getByText(`1 file ${verb}`).waitFor()
     await page.getByText('A browser leaves out empty directories').waitFor()
 
+    // A drop on an element that is being replaced reaches nobody.
+    if (page === owner) await page.getByRole('main').getByText('chosen').waitFor()
+
     const session = await page.context().newCDPSession(page)
     const data = { items: [], files: [at('dropped')], dragOperationsMask: 1 }
-    for (const type of ['dragEnter', 'dragOver', 'drop'])
-      await session.send('Input.dispatchDragEvent', { type, x: 350, y: 500, data })
+    const drag = (type) => session.send('Input.dispatchDragEvent', { type, x: 350, y: 500, data })
+    await drag('dragEnter')
+    await drag('dragOver')
+    // The page changes under the pointer.
+    await page.evaluate(() => {
+      const cover = document.body.appendChild(document.createElement('div'))
+      Object.assign(cover.style, { position: 'fixed', inset: 0, zIndex: 1000 })
+    })
+    await drag('drop')
     await page.getByText(`1 file and 1 empty directory ${verb}`).waitFor()
 
     const filesIn = (path) => Array.fromAsync(folders.files(folder, path))

@@ -116,7 +116,7 @@ function takeOverForm() {
   element('.retry').addEventListener('click', () => queue?.retry())
   element('.stop').addEventListener('click', stop)
 
-  addEventListener('dragover', (event) => event.preventDefault())
+  for (const type of ['dragenter', 'dragover']) addEventListener(type, (event) => event.preventDefault())
   addEventListener('drop', (event) => {
     event.preventDefault()
     if (event.dataTransfer) filesOfDrop(event.dataTransfer).then(sendAll, (error) => alert(sentence(error.message)))
