@@ -3,7 +3,7 @@
 import { codeOf } from '../../base/errors.ts'
 import { contentOf, linksIn } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
-import { type Resolved, resolvePath } from '../../content/files/read/resolve.ts'
+import { type Resolved, recordingReader, resolvePath } from '../../content/files/read/resolve.ts'
 import { tarOf } from '../../content/files/read/tar.ts'
 import { zipOf } from '../../content/files/read/zip.ts'
 import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
@@ -124,16 +124,6 @@ function zipReply(context: RequestContext, target: Resolved, name: string): Repl
 }
 
 /** Remembers every block that was read, in order. */
-function recordingReader(content: BlockReader, pathBlocks: Block[]): BlockReader {
-  return {
-    get: async (cid, options) => {
-      const block = await content.get(cid, options)
-      pathBlocks.push(block)
-      return block
-    },
-  }
-}
-
 function onlyCached({ headers }: RequestContext): boolean {
   return /\bonly-if-cached\b/i.test(String(headers['cache-control']))
 }

@@ -192,3 +192,14 @@ function hasMember(value: unknown, name: string): value is Record<string, unknow
 function notFound(sentence: string): FilesError {
   return new FilesError('PATH_NOT_FOUND', sentence)
 }
+
+/** A reader that appends each block to `read`. */
+export function recordingReader(content: BlockReader, read: Block[]): BlockReader {
+  return {
+    async get(cid, options) {
+      const block = await content.get(cid, options)
+      read.push(block)
+      return block
+    },
+  }
+}

@@ -2,7 +2,7 @@
 // Only for the open network: the blocks list the names of the other entries, and they are served.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { recordingReader, resolvePath } from '../../../content/files/read/resolve.ts'
 import type { Block } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import type { Ref } from '../../../core/ref.ts'
@@ -18,15 +18,7 @@ export interface PathTarget {
 /** Throws as `resolvePath` does. */
 export async function resolveWithParents(content: BlockReader, ref: Ref, options: Abortable): Promise<PathTarget> {
   const read: Block[] = []
-  const recorder: BlockReader = {
-    async get(cid, options) {
-      const block = await content.get(cid, options)
-      read.push(block)
-      return block
-    },
-  }
-
-  const { cid } = await resolvePath(recorder, ref, options)
+  const { cid } = await resolvePath(recordingReader(content, read), ref, options)
   return { cid, parents: read.filter((block) => !block.cid.equals(cid)) }
 }
 

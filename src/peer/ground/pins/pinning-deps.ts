@@ -5,6 +5,7 @@ import type { Clock } from '../../../base/clock.ts'
 import type { DagSizes } from '../../../content/files/read/dag-sizes.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
 import type { Store } from '../../../content/store/open.ts'
+import type { Block } from '../../../core/block.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Components } from '../../node/assemble.ts'
@@ -34,6 +35,14 @@ export function clusterPins({ components }: PinningDeps): Pins | undefined {
 /** Tells the cluster of the unsent links that imports have noted. */
 export async function shareUnsentLinks({ unsentLinks, components }: PinningDeps, options: Abortable): Promise<void> {
   if (components?.members.standing === 'member') await unsentLinks.share(components.records, options)
+}
+
+/** See `UnsentLinks.noteOpened`. */
+export async function noteOpened(pinning: PinningDeps, nodes: readonly Block[], options: Abortable): Promise<void> {
+  if (nodes.length === 0) return
+
+  await pinning.unsentLinks.noteOpened(clusterPins(pinning) && pinning.components?.records, nodes, options)
+  await shareUnsentLinks(pinning, options)
 }
 
 /** Counts the members that can hold copies, other than `except`. */

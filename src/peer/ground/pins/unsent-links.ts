@@ -3,6 +3,7 @@
 //
 //   row `NODE/N`, record `unsent/NODE/N`    the blocks that were not sent, among the node's Nth 500 links
 //   the same with `root` for N              the node itself, which a header names as a root
+//   row `NODE/N/opened`, and its record     the links of such a block, or of one below it, that a call has taken apart
 //   row `due/NODE/N`                        empty: the record is behind the row
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -13,15 +14,17 @@ import { Turns } from '../../../base/turns.ts'
 import { importCar } from '../../../content/files/read/car.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import type { Records } from '../../../content/records/records.ts'
-import { Block, codecs, impliedBytes, inlineBytes } from '../../../core/block.ts'
+import { Block, codecs, impliedBytes, inlineBytes, keyOfBlock } from '../../../core/block.ts'
 import { acceptPartial, pagesBelow } from '../../../core/inconclusive.ts'
 import type { BlockWriter, Table, TableOperation } from '../../../core/ports.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { cid, list, message } from '../../../core/shapes.ts'
+import { keyOfNode } from '../../../core/walk.ts'
 import { NodeError } from '../../home/errors.ts'
 
 const recordPrefix = 'unsent/'
 const rootSuffix = '/root'
+const openedSuffix = '/opened'
 const duePrefix = 'due/'
 const recordsAtOnce = 16
 
@@ -99,6 +102,7 @@ export class CarImports {
   }
 }
 
+const nodeOf = (row: string): CID => CID.parse(row.slice(0, row.indexOf('/')))
 const hashOf = (cid: CID): string => textOf(cid.multihash.bytes)
 
 /** A block that is inside a link is part of its parent. */
@@ -116,6 +120,18 @@ function readableLinksOf(block: Block): CID[] {
     // A CAR may have such a block, but no DAG with it can be published.
     return []
   }
+}
+
+/** Undefined outside a cluster, where only this machine's notes count. */
+type Listing = Pick<Records, 'list'> | undefined
+
+export interface Unsent {
+  /** The blocks that some import has only linked to. */
+  targets: CID[]
+  /** Those among them that it has named as its roots. */
+  roots: CID[]
+  /** By `keyOfNode`, the links of the nodes at or below a target that were taken apart, and so may be gone. */
+  opened: Map<string, CID[]>
 }
 
 export class UnsentLinks {
@@ -136,7 +152,7 @@ export class UnsentLinks {
     try {
       return await work(imports)
     } finally {
-      await this.#note(imports)
+      await this.#note(imports.rows())
     }
   }
 
@@ -156,10 +172,29 @@ export class UnsentLinks {
     return this.#turns.run(() => eachOf([...this.#table.range({ from: duePrefix })], recordsAtOnce, shareOne))
   }
 
-  /** The blocks that some import has only linked to, and those among them that it has named as its `roots`. */
-  async read(records: Pick<Records, 'list'>, options: Abortable): Promise<{ targets: CID[]; roots: CID[] }> {
+  /**
+   * Call it with the nodes that an edit or a path has led through, parents first. What is built from their entries
+   * outlasts them, and with a node the evidence would go that these entries were not sent.
+   */
+  async noteOpened(records: Listing, nodes: readonly Block[], options: Abortable): Promise<void> {
+    const { targets, opened } = await this.read(records, options)
+    const unsent = new Set([targets, ...opened.values()].flat().map(keyOfBlock))
+    const rows: [string, Uint8Array][] = []
+
+    for (const node of nodes) {
+      if (!unsent.has(keyOfBlock(node.cid))) continue
+
+      const links = storedLinksOf(node)
+      for (const link of links) unsent.add(keyOfBlock(link))
+      for (const [at, part] of [...chunksOf(links, linksPerRow)].entries())
+        rows.push([`${node.cid.toV1()}/${at}${openedSuffix}`, blockList.encode(part)])
+    }
+    await this.#note(rows)
+  }
+
+  async read(records: Listing, options: Abortable): Promise<Unsent> {
     const valuesByRow = new Map<string, Uint8Array[]>()
-    for await (const page of pagesBelow(records, recordPrefix, options))
+    for await (const page of records ? pagesBelow(records, recordPrefix, options) : [])
       for (const { key, siblings } of acceptPartial(page).entries)
         valuesByRow.set(
           key.slice(recordPrefix.length),
@@ -168,18 +203,22 @@ export class UnsentLinks {
 
     for (const [row, value] of this.#table.range({ to: duePrefix })) valuesByRow.set(row, [value])
 
-    const rows = [...valuesByRow]
-    const blocksIn = ([, values]: [string, Uint8Array[]]): CID[] => values.flatMap((value) => blockList.decode(value))
-    return {
-      targets: rows.flatMap(blocksIn),
-      roots: rows.filter(([row]) => row.endsWith(rootSuffix)).flatMap(blocksIn),
+    const unsent: Unsent = { targets: [], roots: [], opened: new Map() }
+    for (const [row, values] of valuesByRow) {
+      const blocks = values.flatMap((value) => blockList.decode(value))
+      const node = keyOfNode(nodeOf(row))
+
+      if (row.endsWith(openedSuffix)) unsent.opened.set(node, blocks.concat(unsent.opened.get(node) ?? []))
+      else unsent.targets.push(...blocks)
+      if (row.endsWith(rootSuffix)) unsent.roots.push(...blocks)
     }
+    return unsent
   }
 
-  async #note(imports: CarImports): Promise<void> {
+  async #note(rows: Iterable<[row: string, value: Uint8Array | undefined]>): Promise<void> {
     const changes: TableOperation[] = []
 
-    for (const [row, value] of imports.rows()) {
+    for (const [row, value] of rows) {
       const known = this.#table.get(row)
       if (value && known ? sameBytes(value, known) : value === known) continue
 

@@ -10,19 +10,21 @@ import { ExchangeError } from '../../../network/exchange/errors.ts'
 import type { MatchedRef } from '../reading/refs.ts'
 import type { PinRequestOptions } from './pin-request.ts'
 import type { PathTarget } from './pinned-path.ts'
-import type { PinningDeps } from './pinning-deps.ts'
+import { noteOpened, type PinningDeps } from './pinning-deps.ts'
 
 /** Enough requests at a time to fill a link. */
 const blocksAtOnce = 64
 
 /** Call it for the REF of a request to pin. The root of somebody's IPNS name is their choice, and not the caller's. */
 export async function vouchForRef(
-  { servedContent }: PinningDeps,
+  pinning: PinningDeps,
   { root, ipnsNames = [] }: Pick<MatchedRef, 'root' | 'ipnsNames'>,
   { cid, parents = [], signal }: Abortable & Pick<PathTarget, 'cid'> & Partial<PathTarget>,
 ): Promise<void> {
+  await noteOpened(pinning, parents, { signal })
+
   const way = parents.map((block) => block.cid)
-  if (ipnsNames.length === 0) await servedContent.clearances.vouchFor(root, { way, target: cid, signal })
+  if (ipnsNames.length === 0) await pinning.servedContent.clearances.vouchFor(root, { way, target: cid, signal })
 }
 
 /** Has other peers send the blocks below a stored root that lack a clearance. Throws NO_PROVIDERS if none does. */

@@ -2,9 +2,11 @@
 // compare-and-set. The calls that wait meanwhile share the next commit, and each fails or succeeds by itself.
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { recordingReader } from '../../../content/files/read/resolve.ts'
 import { fileTreeName } from '../../../content/records/name-keys.ts'
+import type { Block } from '../../../core/block.ts'
 import { may } from '../../../core/rights.ts'
-import { clusterPins } from '../../ground/pins/pinning-deps.ts'
+import { clusterPins, noteOpened } from '../../ground/pins/pinning-deps.ts'
 import { contentOf } from '../../ground/reading/content.ts'
 import type { RpcDeps } from '../deps.ts'
 import { fileTreeLimits } from '../limits.ts'
@@ -102,7 +104,8 @@ export class FileTree {
     await using content = contentOf({ store: readable, online: needOnline() }, { root: before.cid, lease, signal })
 
     const failures = new Map<Call, unknown>()
-    let tree = treeOf(before, { content, writer, signal })
+    const read: Block[] = []
+    let tree = treeOf(before, { content: recordingReader(content, read), writer, signal })
     for (const call of calls) {
       try {
         call.signal.throwIfAborted()
@@ -122,6 +125,10 @@ export class FileTree {
     using shortcuts = this.#deps.store.whole.shortcuts({ isHeld: false })
     const linksOf = this.#deps.peer.reading.linksFor({ isByKey: true })
     if (!isComplete) await content.fetchDag(tree.root, { linksOf, shortcuts, signal })
+
+    // The root is the user's own choice, and most writes read nothing else.
+    const belowRoot = read.filter(({ cid }) => !cid.equals(before.cid))
+    await noteOpened(this.#deps.pinning(), belowRoot, { signal })
 
     const isSpared = await spareDisplaced(this.#deps, { before: before.cid, after: tree.root, signal })
     // The directories of a merge are only here, so the holders could not keep what is below them.

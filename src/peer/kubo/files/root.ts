@@ -9,10 +9,10 @@ import { fileTreeName } from '../../../content/records/name-keys.ts'
 import { codecs } from '../../../core/block.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { requireConclusive } from '../../../core/inconclusive.ts'
-import type { BlockWriter } from '../../../core/ports.ts'
+import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import { resolversOf } from '../../ground/names/names.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
-import { type Content, contentOf } from '../../ground/reading/content.ts'
+import { contentOf } from '../../ground/reading/content.ts'
 import { refusePrivateBlock } from '../../ground/reading/read-rules.ts'
 import { refuseOnStorage } from '../../ground/role-guard.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -89,7 +89,7 @@ async function keepMerged(
 
 export function treeOf(
   { cid, isWritten }: Pick<TreeRoot, 'cid' | 'isWritten'>,
-  { content, writer, signal }: Abortable & { content: Content; writer: BlockWriter },
+  { content, writer, signal }: Abortable & { content: BlockReader; writer: BlockWriter },
 ): Tree {
   return {
     root: cid,

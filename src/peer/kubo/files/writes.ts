@@ -10,10 +10,11 @@ import { attributesAfter } from '../../../content/files/edit/rewrite-root.ts'
 import { spliceFile } from '../../../content/files/edit/splice-file.ts'
 import { entryOf } from '../../../content/files/edit/tree-edit.ts'
 import { FilesError } from '../../../content/files/errors.ts'
-import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { recordingReader, resolvePath } from '../../../content/files/read/resolve.ts'
 import type { Profile } from '../../../content/files/unixfs/profiles.ts'
 import { attributesOf, fileBlock, type Part } from '../../../content/files/unixfs/unixfs.ts'
 import type { Block } from '../../../core/block.ts'
+import { noteOpened } from '../../ground/pins/pinning-deps.ts'
 import { completeRef } from '../../ground/pins/withheld-blocks.ts'
 import { contentOf } from '../../ground/reading/content.ts'
 import { refusePrivateBlock } from '../../ground/reading/read-rules.ts'
@@ -93,7 +94,8 @@ export function copyIntoTree(
     await using content = contentOf(sources, { root: ref.root, lease, signal })
 
     const reader = { get: async (cid: CID) => await content.get(refusePrivateBlock(cid), { signal }) }
-    const entry = entryOf((await resolvePath(reader, ref, { signal })).block)
+    const read: Block[] = []
+    const entry = entryOf((await resolvePath(recordingReader(reader, read), ref, { signal })).block)
 
     // This walk takes no shortcuts, since every block must pass the checks.
     const plainLinksOf = deps.peer.reading.linksFor({ isByKey: caller.keyId !== undefined })
@@ -101,6 +103,7 @@ export function copyIntoTree(
     await content.fetchDag(refuseLinked(deps, entry.cid), { linksOf, signal })
 
     await completeRef(deps.pinning(), ref, { cid: entry.cid, signal })
+    await noteOpened(deps.pinning(), read, { signal })
 
     await changeTree({ ...context, signal }, copy(entry, to, options))
   })

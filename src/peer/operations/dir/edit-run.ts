@@ -6,14 +6,14 @@ import type { DirPutOptions } from '../../../api/dir.ts'
 import { Scope } from '../../../base/scope.ts'
 import { addStream } from '../../../content/files/add/add.ts'
 import { entryOf, type StoredEntry, TreeEdit } from '../../../content/files/edit/tree-edit.ts'
-import { resolvePath } from '../../../content/files/read/resolve.ts'
+import { recordingReader, resolvePath } from '../../../content/files/read/resolve.ts'
 import { type Profile, profileNamed, unixfsV0, unixfsV1 } from '../../../content/files/unixfs/profiles.ts'
 import type { Store } from '../../../content/store/open.ts'
 import { type Block, isPrivateBlock } from '../../../core/block.ts'
 import type { BlockReader, BlockWriter, Lease } from '../../../core/ports.ts'
 import { formatRef, type Ref } from '../../../core/ref.ts'
 import { addLocalPath } from '../../ground/local-paths/added-path.ts'
-import type { PinningDeps } from '../../ground/pins/pinning-deps.ts'
+import { noteOpened, type PinningDeps } from '../../ground/pins/pinning-deps.ts'
 import { vouchForRef } from '../../ground/pins/withheld-blocks.ts'
 import { type Content, contentOf } from '../../ground/reading/content.ts'
 import type { KeyOptions, Reading, Resolved } from '../../ground/reading/reading.ts'
@@ -40,6 +40,7 @@ export class EditRun implements AsyncDisposable {
   readonly #lease: Lease
   readonly #writer: BlockWriter
   readonly #targets: { resolved: Resolved; cid: CID }[] = []
+  readonly #read: Block[] = []
   /** The entries that `hidden` and the other rules of `add` have left out of a source directory. */
   readonly leftOut = { hidden: 0, skipped: 0, ignored: 0, privateFolders: 0 }
 
@@ -81,6 +82,8 @@ export class EditRun implements AsyncDisposable {
     const root = await tree.finish()
     await this.#writer.flush({ signal })
     await this.#complete(content, root)
+
+    await noteOpened(this.#deps.pinning(), this.#read, { signal })
 
     // Last, because their pins can end while a change is still being uploaded.
     for (const named of [{ resolved, cid: original.cid }, ...this.#targets])
@@ -176,12 +179,11 @@ export class EditRun implements AsyncDisposable {
   #readerOf(content: Content): BlockReader {
     const { signal } = this.#options
 
-    return {
-      get: async (cid) => {
-        if (!this.#deps.reading.isHere(cid) || isPrivateBlock(cid)) await this.#resolve(cid.toString())
-        return await content.get(cid, { signal })
-      },
+    const get = async (cid: CID): Promise<Block> => {
+      if (!this.#deps.reading.isHere(cid) || isPrivateBlock(cid)) await this.#resolve(cid.toString())
+      return await content.get(cid, { signal })
     }
+    return recordingReader({ get }, this.#read)
   }
 
   /** Fetches and leases a DAG, except for the parts that recent fetches have found complete. */

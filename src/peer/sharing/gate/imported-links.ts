@@ -8,7 +8,7 @@ import { advise } from '../../../base/suggestions.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import type { BlockReader, BlockStore } from '../../../core/ports.ts'
 import { isLeaf, keyOfNode, walkBlocks } from '../../../core/walk.ts'
-import type { UnsentLinks } from '../../ground/pins/unsent-links.ts'
+import type { Unsent, UnsentLinks } from '../../ground/pins/unsent-links.ts'
 import { visitAll } from '../../ground/reading/visit-blocks.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
@@ -43,14 +43,18 @@ export async function requireNoPrivateLinks(deps: ImportedLinksDeps, outgoing: O
   const cluster = deps.cluster()
   if (!cluster || root.equals(earlier)) return
 
-  const { targets, roots } = await deps.unsentLinks().read(cluster.records, { signal })
+  const { targets, roots, opened } = await deps.unsentLinks().read(cluster.records, { signal })
   if (targets.length === 0) return
 
   // A request has chosen its root itself, unless it may have it from the header of a CAR.
   const isFromHeader = roots.some((cid) => keyOfBlock(cid) === keyOfBlock(named))
   const isChosen = (cid: CID): boolean => !isFromHeader && keyOfNode(cid) === keyOfNode(named)
 
-  const suspects = await withEntries({ ...deps, exchange: cluster.exchange }, targets, { ...outgoing, isChosen })
+  const suspects = await withEntries(
+    { ...deps, exchange: cluster.exchange },
+    { targets, opened },
+    { ...outgoing, isChosen },
+  )
   const unsent = (await blocksOf(deps, [root], outgoing))
     .values()
     .filter((cid) => suspects.has(keyOfBlock(cid)) && !isChosen(cid))
@@ -88,18 +92,20 @@ async function blocksOf(
 
 /**
  * An edit inside a directory that was not sent replaces it, and keeps its entries. Most targets of a partial CAR exist
- * nowhere, so a node is fetched only if a member has it.
+ * nowhere, so a node is fetched only if a member has it. Otherwise the note of that edit stands in for it.
  */
 async function withEntries(
   deps: ImportedLinksDeps & Pick<Online['components'], 'exchange'>,
-  targets: readonly CID[],
+  { targets, opened }: Omit<Unsent, 'roots'>,
   { isChosen, content, signal }: Outgoing & { isChosen(node: CID): boolean },
 ): Promise<Set<string>> {
   const { store, exchange } = deps
   const suspects = new Set(targets.map(keyOfBlock))
   const walked = new Set<string>()
+  const toWalk = [...targets]
 
   const note = (cid: CID): undefined => {
+    if (!walked.has(keyOfNode(cid))) for (const link of opened.get(keyOfNode(cid)) ?? []) toWalk.push(link)
     suspects.add(keyOfBlock(cid))
     walked.add(keyOfNode(cid))
   }
@@ -110,6 +116,7 @@ async function withEntries(
   }
 
   const walking = { ...deps, readable: { has: () => true, get, isKnownLeaf: (cid: CID) => isLeaf(store, cid) } }
-  await eachOf(targets, targetsAtOnce, (target) => walkBlocks(walking, target, note, { skips, signal }))
+  while (toWalk.length > 0)
+    await eachOf(toWalk.splice(0), targetsAtOnce, (target) => walkBlocks(walking, target, note, { skips, signal }))
   return suspects
 }

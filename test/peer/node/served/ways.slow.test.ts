@@ -11,10 +11,10 @@ import { CID } from 'multiformats/cid'
 import { carOf } from '../../../../src/content/files/read/car.ts'
 import { Block, codecs, keyOfBlock } from '../../../../src/core/block.ts'
 import { partsOf } from '../../../../src/interfaces/library/open.ts'
-import { serve } from '../../../interfaces/kubo/client.ts'
+import { serve, treeOf } from '../../../interfaces/kubo/client.ts'
 import { rawBlock, storeOf } from '../../../interfaces/library/peers.ts'
 import { homesFor, open } from '../../../network/open/homes.ts'
-import { clusterOf, offline } from '../../../twins/cluster.ts'
+import { clusterOf, offline, settle } from '../../../twins/cluster.ts'
 import { until } from '../../../twins/until.ts'
 import * as table from './ways.ts'
 
@@ -235,4 +235,41 @@ test("no member gives out what a stranger's CAR only links to, unless it is publ
     await importer.peer.importCar(await carWith(root, ...last))
     await other.peer.publish(`${root.cid}`)
   }
+})
+
+test('what is built from a directory that a CAR only links to stays private when that directory is gone', async () => {
+  await using cluster = await clusterOf([{ copies: 2 }, { copies: 2 }, { copies: 2 }])
+  const [importer, editor] = cluster.map(({ peer }) => peer)
+  await using client = await serve({ peer: editor })
+  const { files, stat } = treeOf(client)
+  const below = async (target) => (await editor.dir.edit((await editor.addAll([])).cid, [{ link: 'new', target }])).cid
+  const inTree = async (path, ...calls) => {
+    for (const call of [`mkdir?arg=${path}`, ...calls]) await files(call)
+    return (await stat(path)).Hash
+  }
+  const edits = {
+    inside: async (car) => (await editor.dir.edit(car, [{ makeDirectory: 'file/days/own' }])).cid,
+    'linked by its path': (car) => below(`${car}/file/days`),
+    'pinned by its path': async (car) => await below((await editor.pinAdd(`${car}/file/days`)).cid),
+    'in the file tree': (car) => inTree('/a', `cp?arg=/ipfs/${car}&arg=/a/car`, 'mkdir?arg=/a/car/file/days/own'),
+    'copied by its path': (car) => inTree('/b', `cp?arg=/ipfs/${car}/file/days&arg=/b/copy`),
+  }
+
+  const made = []
+  for (const [way, edit] of Object.entries(edits)) {
+    const { cid } = await editor.addAll([{ path: 'days/first', content: Buffer.from(way) }], { pin: false })
+    const outer = directoryWith({ cid: CID.parse(cid), bytes: Buffer.alloc(1) })
+    await importer.importCar(await buffer(carOf([outer.cid], [outer])), { pin: false })
+    made.push({ way, diary: CID.parse(cid), edited: await edit(`${outer.cid}`) })
+  }
+
+  await settle(cluster)
+  await until('no member has the directories', async () => {
+    await Promise.all(cluster.map(({ peer }) => peer.gc()))
+    return !cluster.some(({ peer }) => made.some(({ diary }) => storeOf(peer).has(diary)))
+  })
+  for (const { way, edited } of made)
+    for (const { peer } of cluster) await assert.rejects(peer.publish(edited), /only links to/, way)
+
+  await editor.publish((await editor.addAll([{ path: 'own', content: Buffer.from('unrelated') }])).cid)
 })
