@@ -18,6 +18,7 @@ import { BlockTotals, type Counts, type Totals } from './block-totals.ts'
 import { headProblem } from './catalog-head.ts'
 import { catalogVersion, requireKnownVersion, requireSupported } from './catalog-support.ts'
 import { Clones } from './clones.ts'
+import { guardClose } from './close-guard.ts'
 import { commitFlusher } from './commit-flush.ts'
 import { CommitQueue, type Transactions } from './commit-queue.ts'
 import { withoutCommitTraces } from './commit-traces.ts'
@@ -187,6 +188,7 @@ export class Catalog implements AsyncDisposable {
 
       const root = open({ ...catalogOptions, path })
       guardExit(root)
+      guardClose(root)
       const lastTransaction = () => (root.getStats() as { lastTxnId: number }).lastTxnId
       const flush = platform.commitNeedsFlush ? commitFlusher(join(path, 'data.mdb')) : undefined
       return new Catalog(root, path, new DiskHomeWatch(directory, lastTransaction), flush)

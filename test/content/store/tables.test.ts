@@ -131,3 +131,24 @@ test('strings sort by their UTF-8 bytes, also in a MemoryTable', () =>
       )
     }),
   ))
+
+both('closing waits for writes that have begun, also if the table is read meanwhile', ({ withPlace }) =>
+  withPlace(async ({ open }) => {
+    const store = await open()
+    const table = store.table('late')
+    const write = (key: string) => table.write([{ put: key, value: Uint8Array.of(1) }])
+    await write('first')
+
+    let isWriting = true
+    const writing = write('second').finally(() => {
+      isWriting = false
+    })
+    await new Promise(setImmediate)
+    const closing = store[Symbol.asyncDispose]()
+    for (; isWriting; await new Promise(setImmediate)) assert.ok(table.get('first'))
+    await Promise.all([writing, closing])
+
+    await using reopened = await open()
+    assert.ok(reopened.table('late').get('second'))
+  }),
+)
