@@ -1,8 +1,10 @@
 // Runs a test suite with the test runner of Node.js, without relying on a shell to expand patterns.
 //
-//   node tools/run-tests.ts quick|slow|extended|all [--record] [--node-flag=value...] [--except=PATH_PREFIX...] [PATH_PREFIX...]
+//   node tools/run-tests.ts quick|slow|extended|all [--record] [--real|--virtual] [--node-flag=value...] [--except=PATH_PREFIX...]
+//     [PATH_PREFIX...]
 //
-// With --record, a run that passes stores the time of its files in test/costs.tsv.
+// With --record, a run that passes stores the time of its files in test/costs.tsv. --real and --virtual divide a suite by the kind
+// of time in its files. They are meant to run side by side: the virtual half takes the processor time that the real one leaves.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,13 +12,14 @@ import { availableParallelism, getPriority, setPriority, tmpdir } from 'node:os'
 import { join, posix, relative, sep } from 'node:path'
 import slowFiles from './slow-tests.json' with { type: 'json' }
 import { formatCosts, readCosts } from './test-costs.ts'
-import { batchesOf, testFiles } from './test-files.ts'
+import { batchesOf, testFiles, usesRealTime } from './test-files.ts'
 
 const root = join(import.meta.dirname, '..')
 const [suite = 'quick', ...args] = process.argv.slice(2)
 const except = '--except='
 const normalized = (path: string): string => posix.normalize(path.replaceAll('\\', '/'))
-const flags = args.filter((arg) => arg.startsWith('-') && !arg.startsWith(except) && arg !== '--record')
+const half = args.find((arg) => arg === '--real' || arg === '--virtual')
+const flags = args.filter((arg) => arg.startsWith('-') && !arg.startsWith(except) && arg !== '--record' && arg !== half)
 const prefixes = args.filter((arg) => !arg.startsWith('-')).map(normalized)
 const excluded = args.filter((arg) => arg.startsWith(except)).map((arg) => normalized(arg.slice(except.length)))
 
@@ -29,6 +32,7 @@ if (unmatched) {
 const files = inSuite
   .filter((path) => prefixes.length === 0 || prefixes.some((prefix) => path.startsWith(prefix)))
   .filter((path) => !excluded.some((prefix) => path.startsWith(prefix)))
+  .filter((path) => !half || usesRealTime(root, path) === (half === '--real'))
 // Without files, Node.js would look for some itself.
 if (files.length === 0) {
   console.error('no test file is left to run')
@@ -48,9 +52,11 @@ const env = {
 
 // A peer keeps an inherited priority other than 0. Otherwise it would yield to the busy tests beside it.
 if (getPriority() === 0) setPriority(process.platform === 'win32' ? 10 : 1)
+if (half === '--virtual') setPriority(Math.min(getPriority() + 9, 19))
 
 // Many tests wait for sockets, the disk or timers, so one process per core would leave the cores idle.
-const concurrency = Math.min(availableParallelism() + 2, 8)
+const spareProcesses = half ? { '--real': 1, '--virtual': 0 }[half] : 2
+const concurrency = Math.min(availableParallelism() + spareProcesses, 8)
 const costsFile = join(root, 'test/costs.tsv')
 const recorded = readCosts(costsFile)
 const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
@@ -78,7 +84,7 @@ const defaults = [
   '--external-memory-accounted-in-global-limit',
   `--import=${new URL('./untracked-promises.js', import.meta.url)}`,
   `--import=${new URL('./seeded-properties.js', import.meta.url)}`,
-  `--test-timeout=${suite === 'quick' ? 300_000 : 900_000}`,
+  ...(half === '--virtual' ? [] : [`--test-timeout=${suite === 'quick' ? 300_000 : 900_000}`]),
   ...(flags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : ['--test-reporter=spec']),
 ]
 const runner = spawn(process.execPath, ['--test', ...defaults, ...flags, ...entries], {

@@ -1,6 +1,6 @@
 // Divides the test files into suites, and a suite into batches that share a process.
-import { globSync } from 'node:fs'
-import { basename, sep } from 'node:path'
+import { globSync, readFileSync } from 'node:fs'
+import { basename, posix, sep } from 'node:path'
 
 const suites = ['quick', 'slow', 'extended', 'all']
 
@@ -20,6 +20,25 @@ export function testFiles(root: string, suite: string, slowFiles: string[]): str
   const selected = files.filter((path) => suite === 'all' || suite === suiteOf(path))
   if (selected.length === 0) throw new Error(`no test files found for the suite '${suite}'`)
   return selected
+}
+
+/** What brings a real deadline into a test: processes, sockets, timers, and peers on the system's clock. */
+const realTime =
+  /node:(child_process|net|http|timers|worker_threads)|\b(systemClock|createPeer|openPeer|setTimeout|AbortSignal\.timeout|timeout:)/
+
+/** False for a test that only computes, as in virtual time, and so cannot fail because it gets little of a processor. */
+export function usesRealTime(root: string, file: string): boolean {
+  const files = new Set([file])
+  for (const path of files) {
+    const source = readFileSync(`${root}/${path}`, 'utf8')
+    if (realTime.test(source)) return true
+
+    for (const [, specifier = ''] of source.matchAll(/^(?!import type).*from '(\.[^']+)'$/gm)) {
+      const imported = posix.join(posix.dirname(path), specifier)
+      if (imported.startsWith('test/')) files.add(imported)
+    }
+  }
+  return false
 }
 
 interface Batching {

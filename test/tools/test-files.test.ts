@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import slowFiles from '../../tools/slow-tests.json' with { type: 'json' }
-import { testFiles } from '../../tools/test-files.ts'
+import { testFiles, usesRealTime } from '../../tools/test-files.ts'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -37,6 +37,12 @@ test('every component that has tests has some in the quick suite', async () => {
     return components.filter((name) => files.some((file) => file.startsWith(`test/${name}/`)))
   }
   assert.deepEqual(covered('quick'), covered('all'))
+})
+
+test('a file uses real time if one of its helpers does', () => {
+  assert.ok(usesRealTime(root, 'test/interfaces/kubo/files-cluster.slow.test.ts'))
+  assert.ok(usesRealTime(root, 'test/interfaces/page/history.slow.test.ts'))
+  assert.ok(!usesRealTime(root, 'test/peer/sharing/links/items.slow.test.ts'))
 })
 
 test('the runner fails when a path selects nothing', () => {
