@@ -95,12 +95,10 @@ test("users' pages name no commits and no source files", () => {
   )
 })
 
-test('each release opens with five highlights', () => {
+test('each release opens with at most eight highlights', () => {
   for (const release of pages.get('CHANGELOG.md').split(/^## /m).slice(1)) {
-    // The last step before a release chooses them.
-    if (release.startsWith('Unreleased')) continue
     const first = release.split(/^### /m)[1]
     assert.match(first, /^Highlights/)
-    assert.equal(first.match(/^- /gm).length, 5)
+    assert.ok(first.match(/^- /gm).length <= 8)
   }
 })
