@@ -48,6 +48,9 @@ test('two members that nobody can dial share a film, though the relay between th
   try {
     const { line } = await relays[0]!.invite()
     for (const peer of [relays[1]!, holder, reader]) await peer.join(line)
+    // The second may have reached them through the first. They would then dial it back, but never at a loopback address.
+    const [second] = (await relays[1]!.status()).addresses
+    for (const peer of [holder, reader]) await peer.connect(second)
     await until('both have both relays', async () => {
       const places = await Promise.all([holder, reader].map(relaysOf))
       return places.every((each) => each.length === 2)
