@@ -8,7 +8,7 @@ import { rootShell } from './sandbox.ts'
 const own = { on: everyDisk, ownDisk: '300M' }
 const commit = 'git -c user.name=Anna -c user.email=anna@example.org commit -q'
 
-lab('after a clean stop', { concurrency: 24 }, (scenario) => {
+lab('after a clean stop', {}, (scenario) => {
   scenario('a remount changes nothing, and renames keep modes', own, async ({ a, b, disk, share, outage, synced }) => {
     await share(`mkdir -m 700 dir; for f in Note same dir/in gone x y; do echo $f > $f; done; chmod 600 Note same dir/in x
       touch -d @1500000001.25 Note x y; touch -d @86400 same dir/in`)
