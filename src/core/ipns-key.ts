@@ -1,18 +1,12 @@
 // The private key of an IPNS name: Ed25519 or RSA, in libp2p's protobuf form, which `ipfs key export` writes.
 // Format: https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md#keys
 
-import {
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPair,
-  generateKeyPairSync,
-  type KeyObject,
-  sign,
-  verify,
-} from 'node:crypto'
+import { createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, sign, verify } from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'
 import { bytesField, fields, varintField } from '../base/protobuf.ts'
+import type { Random } from '../base/random.ts'
 import { CoreError, sha256 } from './block.ts'
+import { ed25519KeyFrom } from './crypto/ed25519.ts'
 import type { IpnsSigner } from './ipns-record.ts'
 import type { PeerId } from './peer.ts'
 import { rsaBits } from './rsa-key.ts'
@@ -47,8 +41,8 @@ export function parseIpnsKey(bytes: Uint8Array): IpnsKey {
 }
 
 /** Throws IPNS_INVALID. */
-export async function generateIpnsKey(kind: IpnsKeyKind): Promise<IpnsKey> {
-  if (kind.type === 'ed25519') return keyOf(generateKeyPairSync('ed25519').privateKey)
+export async function generateIpnsKey(kind: IpnsKeyKind, random: Random): Promise<IpnsKey> {
+  if (kind.type === 'ed25519') return keyOf(ed25519KeyFrom(random.bytes(seedBytes)))
 
   // This can take seconds, so it must not block the thread.
   requireRsaSize(kind.bits)

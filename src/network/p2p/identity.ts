@@ -1,9 +1,10 @@
 // The identity of a peer: an Ed25519 private key in libp2p's protobuf form (68 bytes). The PeerId encodes its public
 // key. Where it is stored is decided elsewhere.
-import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
+import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { privateKeyFromProtobuf, privateKeyFromRaw, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { ed25519KeyFrom } from '../../core/crypto/ed25519.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { NetError } from './errors.ts'
 
@@ -12,13 +13,10 @@ export function newIdentity(): Uint8Array {
   return identityOf(generateKeyPairSync('ed25519').privateKey)
 }
 
-/** The PKCS #8 header of an Ed25519 private key (RFC 8410). */
-const pkcs8Header = Buffer.from('302e020100300506032b657004220420', 'hex')
-
 /** The identity whose Ed25519 seed is these 32 bytes. Throws IDENTITY_INVALID. */
 export function identityFromSeed(seed: Uint8Array): Uint8Array {
   if (seed.byteLength !== 32) throw new NetError('IDENTITY_INVALID', 'the seed of an identity must have 32 bytes')
-  return identityOf(createPrivateKey({ key: Buffer.concat([pkcs8Header, seed]), format: 'der', type: 'pkcs8' }))
+  return identityOf(ed25519KeyFrom(seed))
 }
 
 function identityOf(key: KeyObject): Uint8Array {

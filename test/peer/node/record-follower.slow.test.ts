@@ -104,6 +104,7 @@ for (const [what, end] of [
   ['content was unpublished', removePublication],
 ])
   test(`an IPNS name whose ${what} does not return after a restart`, async (t) => {
+    // With this seed the admin is one of the three owners of the key's record, and so can remove it alone.
     using machines = await servingCluster(4, 1)
     const { call, run, cluster, cids, stop, start } = machines
     const [admin, server, ...others] = machines

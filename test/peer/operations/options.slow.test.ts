@@ -1,5 +1,6 @@
 // No option is accepted and ignored. Every declared option of the operations that add, pin or name content has a row,
 // which observes its effect, its note or its refusal: on a member and on an open peer, in the library and over HTTP.
+
 import assert from 'node:assert/strict'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,6 +12,7 @@ import { CID } from 'multiformats/cid'
 import { pinning } from '../../../src/api/content.ts'
 import { libraryOperations } from '../../../src/api/library.ts'
 import { listOperations } from '../../../src/api/operation.ts'
+import { systemRandom } from '../../../src/base/random.ts'
 import { carOf, exportCar } from '../../../src/content/files/read/car.ts'
 import { generateIpnsKey } from '../../../src/core/ipns-key.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
@@ -253,7 +255,7 @@ async function madePublic(peer, isOpen) {
 
 async function importedKey({ peer, isOpen }, options) {
   const cid = await madePublic(peer, isOpen)
-  const { bytes } = await generateIpnsKey({ type: 'ed25519' })
+  const { bytes } = await generateIpnsKey({ type: 'ed25519' }, systemRandom)
   return { cid, ...(await peer.ipns.import(randomUUID(), bytes, { sequence: 1, value: `/ipfs/${cid}`, ...options })) }
 }
 

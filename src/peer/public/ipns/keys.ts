@@ -67,7 +67,7 @@ export class IpnsKeys {
       const label = labelOf(given)
       requireRoom(requireConclusive(await store.list({ signal })), label)
 
-      const key = await generateIpnsKey(kind)
+      const key = await generateIpnsKey(kind, this.#deps.random)
       const found = acceptPartial(await store.read(key.name, { signal }))
       const state = { label, renames: 0, sequence: undefined, signed: undefined }
       return await infoOf(store, await store.write(key, state, found, { signal }), { signal })

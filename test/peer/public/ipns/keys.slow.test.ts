@@ -1,7 +1,9 @@
 // IPNS keys on real peers: who has them, and what the open network learns.
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { systemRandom } from '../../../../src/base/random.ts'
 import { generateIpnsKey } from '../../../../src/core/ipns-key.ts'
 import { parseIpnsName } from '../../../../src/core/ipns-name.ts'
 import { refusal } from '../../../folders/private/readers.ts'
@@ -35,7 +37,7 @@ test('an imported value waits for its pin, and a repeated import rolls nothing b
   await using machines = new Cluster()
   const reader = await machines.start('reader', open)
   const owner = await machines.start('owner', { ...open, bootstrap: reader.peer.identity().addresses })
-  const { bytes } = await generateIpnsKey({ type: 'rsa', bits: 2048 })
+  const { bytes } = await generateIpnsKey({ type: 'rsa', bits: 2048 }, systemRandom)
   const old = await add(owner, 'old', { pin: false })
   const last = { sequence: 2 ** 40, value: `/ipfs/${old}` }
 
@@ -68,7 +70,7 @@ test('bad input and a join lose no key', async () => {
   const { ipns } = anna.peer
   await ipns.create('www')
   const before = await keysAt(anna)
-  const { bytes: other } = await generateIpnsKey({ type: 'ed25519' })
+  const { bytes: other } = await generateIpnsKey({ type: 'ed25519' }, systemRandom)
 
   await assert.rejects(ipns.create('www'), refusal('KEY_EXISTS'))
   await assert.rejects(ipns.import('www', other), refusal('KEY_EXISTS'))

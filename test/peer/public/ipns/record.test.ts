@@ -36,7 +36,7 @@ test("a key has libp2p's name and bytes, and an RSA record carries its public ke
 })
 
 test('a damaged, weak or foreign key is refused', async () => {
-  const { bytes } = await generateIpnsKey({ type: 'ed25519' })
+  const { bytes } = await generateIpnsKey({ type: 'ed25519' }, systemRandom)
   const texts = ['', 'text', pemOf('rsa', { modulusLength: 1024 }), pemOf('ec', { namedCurve: 'P-256' })]
   const secp256k1 = privateKeyToProtobuf(await generateKeyPair('secp256k1'))
   const damaged = Uint8Array.from(bytes).with(10, bytes[10] ^ 1)
@@ -48,7 +48,7 @@ test('a damaged, weak or foreign key is refused', async () => {
 test('only the readers can open a key, and only under its own name', async () => {
   const [reader, other] = [newIdentity(), newIdentity()]
   const [ofReader, ofOther] = [reader, other].map((identity) => envelopesOf(identity, systemRandom))
-  const key = await generateIpnsKey({ type: 'ed25519' })
+  const key = await generateIpnsKey({ type: 'ed25519' }, systemRandom)
   const stored = { name: key.name, sealed: [sealKey(key, [peerIdOf(reader)], ofOther, systemRandom)] }
 
   assert.deepEqual(openKey(stored, peerIdOf(reader), ofReader).bytes, key.bytes)

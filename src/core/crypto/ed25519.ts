@@ -1,0 +1,10 @@
+// Ed25519 keys from seeds, so that their randomness can come from a port.
+import { createPrivateKey, type KeyObject } from 'node:crypto'
+
+/** The PKCS #8 header of an Ed25519 private key (RFC 8410). */
+const pkcs8Header = Buffer.from('302e020100300506032b657004220420', 'hex')
+
+/** `seed` must have 32 bytes. */
+export function ed25519KeyFrom(seed: Uint8Array): KeyObject {
+  return createPrivateKey({ key: Buffer.concat([pkcs8Header, seed]), format: 'der', type: 'pkcs8' })
+}
