@@ -1,4 +1,5 @@
-// Ed25519 keys from seeds, so that their randomness can come from a port.
+// Makes an Ed25519 key from a seed, so that a key can be derived from a secret, or take its randomness from a port. The
+// same seed always gives the same key.
 import { createPrivateKey, type KeyObject } from 'node:crypto'
 
 /** The PKCS #8 header of an Ed25519 private key (RFC 8410). */
