@@ -123,7 +123,6 @@ function zipReply(context: RequestContext, target: Resolved, name: string): Repl
   return streamed(context, target, representation, () => zipOf(content, target, { name: top, atMs, signal }))
 }
 
-/** Remembers every block that was read, in order. */
 function onlyCached({ headers }: RequestContext): boolean {
   return /\bonly-if-cached\b/i.test(String(headers['cache-control']))
 }

@@ -1,16 +1,19 @@
 // The root of Kubo's mutable file tree (`files/*`), which is the value of one name that keeps its content.
+
 import { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { advise } from '../../../base/suggestions.ts'
+import { recordingReader } from '../../../content/files/read/resolve.ts'
 import { unixfsV0 } from '../../../content/files/unixfs/profiles.ts'
 import { directoryBlock } from '../../../content/files/unixfs/unixfs.ts'
 import { fileTreeName } from '../../../content/records/name-keys.ts'
-import { codecs } from '../../../core/block.ts'
+import { type Block, codecs } from '../../../core/block.ts'
 import { parseCid } from '../../../core/cid.ts'
 import { requireConclusive } from '../../../core/inconclusive.ts'
 import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import { resolversOf } from '../../ground/names/names.ts'
+import { noteOpened } from '../../ground/pins/pinning-deps.ts'
 import { pinsetOf } from '../../ground/pins/pinset.ts'
 import { contentOf } from '../../ground/reading/content.ts'
 import { refusePrivateBlock } from '../../ground/reading/read-rules.ts'
@@ -79,11 +82,15 @@ async function keepMerged(
   await using writer = readable.writer(lease)
   await using content = contentOf({ store: readable, online: needOnline() }, { root: first, lease, signal })
 
+  const read: Block[] = []
+  const reader = recordingReader(content, read)
   let cid = first
   for (const other of others) {
-    cid = await mergeTrees(treeOf({ cid, isWritten: true }, { content, writer, signal }), other)
+    cid = await mergeTrees(treeOf({ cid, isWritten: true }, { content: reader, writer, signal }), other)
     await writer.flush({ signal })
   }
+
+  await noteOpened(deps.pinning(), read, { signal })
   return keep(deps, cid)
 }
 

@@ -273,3 +273,25 @@ test('what is built from a directory that a CAR only links to stays private when
 
   await editor.publish((await editor.addAll([{ path: 'own', content: Buffer.from('unrelated') }])).cid)
 })
+
+test('a merge of two file trees remembers the entries of a directory that a CAR only links to', async () => {
+  await using cluster = await clusterOf([{}])
+  const [{ peer: first }, { peer: second }] = [cluster[0], await cluster.start('second')]
+  await using ours = await serve({ peer: first })
+  await using theirs = await serve({ peer: second })
+
+  const page = rawBlock('a private page')
+  const diary = CID.parse((await first.addAll([{ path: 'page', content: page.bytes }], { pin: false })).cid)
+  const outer = directoryWith({ cid: diary, bytes: Buffer.alloc(1) })
+  await first.importCar(await buffer(carOf([outer.cid], [outer])), { pin: false })
+  await treeOf(ours).files(`cp?arg=/ipfs/${outer.cid}&arg=/car`)
+  await treeOf(theirs).files('mkdir?arg=/car/file/own&parents=true')
+
+  await second.join((await first.invite()).line)
+  await settle(cluster)
+  await until('the trees are merged', async () => (await treeOf(ours).names('/car/file')).length === 2)
+
+  // The trash keeps both trees, and so the directory, for a week. Afterwards only the note is left.
+  const { opened } = await first.rpc.deps.pinning().unsentLinks.read(undefined, {})
+  assert.deepEqual([...opened.values()].flat().map(String), [`${page.cid}`])
+})
